@@ -33,7 +33,7 @@ class OneNode(unittest.TestCase):
         self.addCleanup(signal.alarm, 0)
         self.addCleanup(self.take_everything_away)
         self.client = self.enterContext(cairn.Client(self.url))
-        self.client.delete_prefix("")
+        self.client.delete_prefix("", all=True)
 
     def leases(self):
         return self.node.ask("GET", "/v1/leases").json()["leases"]

@@ -64,6 +64,7 @@ for (const [advice, call] of [
   [/URLs of the nodes first/, () => new Client([undefined])],
   [/then must be an array/, () => client.txn({ then: { put: "o/k", value: "1" } })],
   [/when must be an object/, () => client.txn({ when: ["o/k"] })],
+  [/ifRevision is undefined/, () => client.put("o/k", "1", { ifRevision: undefined })],
   [/ifRevision is null/, () => client.put("o/k", "1", { ifRevision: null })],
   [/limit is null/, () => client.list("o/", { limit: null })],
   [/ttl is null/, () => client.lock("free", { ttl: null })],
@@ -117,14 +118,16 @@ for (const [told, call] of Object.entries({
   "get() ignores \"ttl\"": () => client.get("o/k", { ttl: 60 }),
   "ignores \"max_age\"": () => client.get("o/k", { maxAge: undefined, max_age: 1 }),
   "infinite ttl": () => client.add("o/k", 1, { ttl: Infinity }),
-  "in version": () => client.txn({ when: [{ key: "o/k", exists: true, version: undefined }] }),
 })) {
   await call();
   await call();
   assert.deepEqual(warnings.map((message) => message.includes(told)), [true], told);
   warnings = [];
 }
-await client.put("o/k", "1", { ttl: "600", ifRevision: undefined, fence: (await lock).fence });
+await client.put("o/k", "1", { ttl: "600", fence: (await lock).fence });
 assert.ok((await client.txn({ when: [{ key: "o/k", version: { ge: 1n } }] })).succeeded);
 assert.deepEqual(warnings, []);
+await assert.rejects(
+  client.txn({ when: [{ key: "o/k", exists: true, version: undefined }] }), /in version/);
+await assert.rejects(client.txn({ when: undefined, then: [{ delete: "o/k" }] }), /when/);
 await client.close();

@@ -130,8 +130,9 @@ class Idioms(unittest.TestCase):
         unawaited = cairn.AsyncClient(self.url).lease()
         with self.assertRaisesRegex(RuntimeError, "await"):
             client.txn(then=[{"put": "nan", "value": "", "lease": unawaited}])
-        with self.assertWarnsRegex(RuntimeWarning, "mod_revision"):
-            self.assertTrue(client.txn(when=[{"key": "nan", "count": 0, "mod_revision": None}]))
+        with self.assertRaisesRegex(cairn.BadRequestError, "mod_revision"):
+            client.txn(when=[{"key": "nan", "count": 0, "mod_revision": None}])
+        self.assertRaises(TypeError, client.put, "nan", "", if_revision=None)
 
     def test_ATokenFunctionThatCallsAClient_FailsInsteadOfHanging(self):
         client = cairn.Client(self.url, token=lambda: self.client.get("token").text)

@@ -101,12 +101,30 @@ class Keys:
         self.assertEqual(keys(self.client.list(start="n/0007", end="n/0009", keys_only=True)),
                          names[7:9])
         self.assertEqual(len(self.client.mirror("n/").snapshot()), 1500)
-        items = iter(self.client.list("n/00", page_size=7))
+        items = iter(self.client.list("n/00", page_size=7, allow_changes=True))
         before = take(items, 10)
         self.leader.kill()
         self.assertEqual(keys(before + list(items)), names[:100])
         self.assertEqual(self.client.count("n/"), 1500)
         self.assertEqual(self.client.delete_prefix("n/"), 1500)
+
+    def test_AListThatLostItsMoment_Fails_UnlessChangesAreAllowed(self):
+        pages = [(200, json.dumps({"items": [wire_item(key, 5)], "next": more, "revision": at}))
+                 for key, more, at in (("a", "c1", 5), ("b", None, 6))]
+        client = self.connect(self.enterContext(ScriptedNode(*pages, *pages)).url)
+        with self.assertRaises(cairn.CompactedError):
+            keys(client.list(""))
+        self.assertEqual(keys(client.list("", allow_changes=True)), ["a", "b"])
+
+    def test_AnEmptyPrefix_IsDeletedOnlyWithAll(self):
+        self.client.put("kept", "v")
+        with self.assertRaises(cairn.BadRequestError):
+            self.client.delete_prefix("")
+        with self.assertRaises(cairn.BadRequestError):
+            self.client.txn(then=[{"delete_prefix": ""}])
+        self.assertEqual(self.client.get("kept").text, "v")
+        self.client.delete_prefix("", all=True)
+        self.assertIsNone(self.client.get("kept"))
 
     def test_ACounterWithATtl_ShowsWhatIsLeftOfIt(self):
         self.assertEqual(self.client.add("hits", 2, ttl=600), 2)

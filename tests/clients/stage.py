@@ -35,7 +35,7 @@ class Stage(unittest.TestCase):
         self.leader = self.cluster.leader()
         self.follower = next(node for node in self.cluster.nodes if node is not self.leader)
         self.client = self.connect()
-        self.client.delete_prefix("")
+        self.client.delete_prefix("", all=True)
 
     def connect(self, *urls, **options):
         """By default the client begins with the leader, so that killing that node hurts most."""

@@ -1,5 +1,5 @@
 import { Cluster, jsonOf, type Query, type Request, writeKey } from "./cluster.js";
-import { CairnError } from "./errors.js";
+import { BadRequestError, CairnError } from "./errors.js";
 import { Lease, Lock, WAIT_MAX_MS } from "./leases.js";
 import { Listing } from "./listing.js";
 import { checkOptions, mustBeAwaited } from "./options.js";
@@ -74,15 +74,27 @@ export class Client implements AsyncDisposable {
     return { revision, deleted: deleted > 0, prev: optionalItem(prev) };
   }
 
-  /** Deletes all keys with the prefix, in steps, and returns their number. */
-  async deletePrefix(prefix: Data, options: CallOptions = {}): Promise<number> {
+  /** Deletes all keys with the prefix, in steps, and returns their number. "" needs `all`. */
+  async deletePrefix(prefix: Data, options: CallOptions & { all?: boolean } = {}): Promise<number> {
     checkOptions("deletePrefix", options);
     const { fence, signal } = options;
+    const query: Query = { prefix: toBytes(prefix) };
+    if (toBytes(prefix).length === 0) {
+      if (options.all !== true) {
+        throw new BadRequestError("the prefix is empty: set all to true if you mean all keys");
+      }
+      query.all = "true";
+    }
+    const ask = () => this.#cluster.ask<WireWrite>(
+      { method: "DELETE", path: "/v1/kv", query, fence, signal, idempotencyKey: writeKey() });
     let deleted = 0;
     try {
-      for (const query: Query = { prefix: toBytes(prefix) }; ;) {
-        const step = await this.#cluster.ask<WireWrite>(
-          { method: "DELETE", path: "/v1/kv", query, fence, signal, idempotencyKey: writeKey() });
+      for (;;) {
+        const step = await ask().catch((error: unknown) => {
+          if (!(error instanceof BadRequestError) || !query.all) throw error;
+          delete query.all; // Nodes of 0.9.0 neither know nor need the parameter.
+          return ask();
+        });
         deleted += step.deleted;
         if (step.next === null) return deleted;
         query.cursor = step.next;
@@ -110,7 +122,9 @@ export class Client implements AsyncDisposable {
     checkOptions("list", options);
     const { start, end, reverse, keysOnly, limit, pageSize, delimiter } = options;
     const query = { prefix, start, end, reverse, keys_only: keysOnly, delimiter };
-    return new Listing(this.#cluster, this.#read("/v1/kv", query, options), limit, pageSize);
+    const isWeak = !["linearizable", "lease"].includes(options.consistency ?? "linearizable");
+    return new Listing(this.#cluster, this.#read("/v1/kv", query, options), limit, pageSize,
+      isWeak || options.allowChanges === true);
   }
 
   async count(prefix: Data = "", options: ReadOptions = {}): Promise<CountResult> {

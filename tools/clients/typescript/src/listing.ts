@@ -1,4 +1,5 @@
 import type { Cluster, Request } from "./cluster.js";
+import { CompactedError } from "./errors.js";
 import { fromBinary, type Item, itemOf, toBinary, toKey, type WireItem } from "./wire.js";
 
 interface WirePage {
@@ -12,7 +13,7 @@ interface WirePage {
 
 /** Items in key order. Each iteration reads them anew, page by page. */
 export class Listing implements AsyncIterable<Item> {
-  /** The revision of the latest page. It rises only if the cluster lost the first moment. */
+  /** The revision of the latest page. It rises only in a list that allows changes. */
   revision = 0;
   /** Whether the server reports that it left out keys which the user may not read. */
   filtered = false;
@@ -22,6 +23,7 @@ export class Listing implements AsyncIterable<Item> {
   constructor(
     private readonly cluster: Cluster, private readonly request: Request,
     private readonly limit = Infinity, private readonly pageSize = 1000,
+    private readonly allowChanges = true,
   ) {
     if (!(limit >= 0)) throw new RangeError("a limit must not be negative");
   }
@@ -34,6 +36,10 @@ export class Listing implements AsyncIterable<Item> {
     for (let left = this.limit; left > 0;) {
       const query = { ...this.request.query, limit: Math.min(left, this.pageSize), cursor };
       const page: WirePage = await this.cluster.ask({ ...this.request, query });
+      if (cursor !== undefined && page.revision !== this.revision && !this.allowChanges) {
+        throw new CompactedError("the cluster no longer keeps the moment that this list reads: " +
+          "start again, or set allowChanges");
+      }
       this.revision = page.revision;
       this.filtered ||= page.filtered ?? false;
       const folders = [...(page.prefixes ?? []).map(toBinary),

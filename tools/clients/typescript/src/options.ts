@@ -10,10 +10,11 @@ const OPTIONS = {
   "Client": ["token", "fetch", "timeoutMs", "attemptTimeoutMs"],
   "get": READ,
   "count": READ,
-  "list": [...READ, "start", "end", "limit", "reverse", "keysOnly", "pageSize", "delimiter"],
+  "list": [...READ, "start", "end", "limit", "reverse", "keysOnly", "pageSize", "delimiter",
+    "allowChanges"],
   "put": [...DELETE, ...LIFETIME],
   "delete": DELETE,
-  "deletePrefix": CALL,
+  "deletePrefix": [...CALL, "all"],
   "add": [...WRITE, ...LIFETIME, "keepTtl"],
   "txn": WRITE,
   "transact": [...CALL, "attempts"],
@@ -127,6 +128,9 @@ export function checkOptions(call: keyof typeof OPTIONS, options: object): void 
     if (known.includes(name)) {
       if (call === "Client") continue;
       checkValue(name, value);
+      if (name === "ifRevision" && value === undefined) {
+        throw new TypeError("ifRevision is undefined: give a value, or leave it out");
+      }
       if (value === null && (!NULLABLE.includes(name) || (call === "lock" && name === "ttl"))) {
         throw new TypeError(`${name} is null: give a value, or leave it out`);
       }

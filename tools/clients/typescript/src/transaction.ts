@@ -5,7 +5,7 @@ import { type Cluster, type Query, writeKey } from "./cluster.js";
 import {
   BadRequestError, CairnError, ClosedError, TooLargeError, TxnConflictError,
 } from "./errors.js";
-import { checkObject, checkOptions, isArray, warn } from "./options.js";
+import { checkObject, checkOptions, isArray } from "./options.js";
 import { backoff, sleep } from "./timing.js";
 import type {
   CallOptions, Condition, Data, Lifetime, Operation, OperationResult, Txn, TxnResult, WriteOptions,
@@ -17,7 +17,6 @@ import {
 
 // The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 const LIST_MAX = 5000;
-const QUESTIONS = ["exists", "count", "value", "version", "modRevision", "createRevision"] as const;
 
 interface WireResult {
   item?: WireItem | null;
@@ -45,13 +44,13 @@ function resultOf(wire: WireResult): OperationResult {
   };
 }
 
-/** A question without an operand is not asked, so the condition holds more often than it seems. */
+/** JSON would drop a member without a value, and the condition would hold more often. */
 function encodeCondition(condition: Condition): Record<string, unknown> {
-  for (const name of QUESTIONS.filter((each) => each in condition)) {
-    const asked: unknown = condition[name];
+  for (const [name, asked] of Object.entries(condition) as [string, unknown][]) {
     const compares = typeof asked === "object" && asked !== null && !ArrayBuffer.isView(asked);
     if ((compares ? Object.values(asked) : [asked]).some((operand) => (operand ?? null) === null)) {
-      warn(`a condition ignores undefined and null in ${name}: give a value, or leave it out`);
+      throw new BadRequestError(
+        `a condition has undefined or null in ${name}: give a value, or leave it out`);
     }
   }
   return encodeMembers(condition);
@@ -68,6 +67,14 @@ export async function sendTxn(
   for (const [name, members] of Object.entries({ when, then, otherwise })) {
     if (!isArray(members)) throw new TypeError(`${name} must be an array, even for one member`);
     for (const each of members) checkObject(`each member of ${name}`, each);
+  }
+  if ("when" in txn && txn.when === undefined) {
+    throw new TypeError("when is undefined: give conditions, or leave it out");
+  }
+  for (const each of [...then, ...otherwise]) {
+    if ("deletePrefix" in each && toBytes(each.deletePrefix).length === 0 && each.all !== true) {
+      throw new BadRequestError("deletePrefix is empty: set all to true if you mean all keys");
+    }
   }
   const body = {
     if: when.map(encodeCondition), then: then.map(encodeMembers),

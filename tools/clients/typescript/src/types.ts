@@ -60,6 +60,8 @@ export interface ListOptions extends ReadOptions {
   pageSize?: number;
   /** Lists one level. Keys that contain it after the prefix are folded into `Listing.prefixes`. */
   delimiter?: Data;
+  /** Goes on at a newer revision if the cluster lost the first, instead of a CompactedError. */
+  allowChanges?: boolean;
 }
 
 export interface WriteOptions extends CallOptions {
@@ -161,7 +163,7 @@ export type Operation =
   | { get: Data }
   | { list: Data; limit?: number }
   | ({ add: Data; by: number | bigint } & AddLifetime)
-  | { deletePrefix: Data };
+  | { deletePrefix: Data; all?: boolean };
 
 /** Runs `then` if all conditions hold, and `otherwise` if not. */
 export interface Txn {

@@ -132,8 +132,8 @@ export function encodeMembers(members: object): Record<string, unknown> {
 }
 
 /**
- * Unlike JSON.stringify it writes all digits of a bigint, and it writes null, which the server
- * takes for an absent member, only for an infinity that means the same.
+ * Unlike JSON.stringify it writes all digits of a bigint, and it leaves a member out only for
+ * an infinity that means the same.
  */
 export function toJson(value: unknown, name = ""): string {
   checkValue(name, value);
@@ -148,8 +148,10 @@ export function toJson(value: unknown, name = ""): string {
   if (typeof value !== "object" || value === null || "toJSON" in value) {
     return JSON.stringify(value);
   }
-  const members = Object.entries(value).filter(([, each]) => each !== undefined);
-  return `{${members.map(([key, each]) => `${JSON.stringify(key)}:${toJson(each, key)}`).join()}}`;
+  const members = Object.entries(value).filter(([, each]) => each !== undefined)
+    .map(([key, each]) => [JSON.stringify(key), toJson(each, key)])
+    .filter(([, json]) => json !== "null");
+  return `{${members.map((member) => member.join(":")).join()}}`;
 }
 
 export function keyOf(wire: WireItem): string {

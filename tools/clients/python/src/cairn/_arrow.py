@@ -57,7 +57,7 @@ async def _one_moment(cluster: Cluster, prefix: bytes, revision: int | None,
 async def _whole_list(cluster: Cluster, prefix: bytes, revision: int | None,
                       allow_partial: bool) -> tuple[list[Item], int]:
     request = Request("GET", "/v1/kv", {"prefix": prefix, "revision": revision})
-    listing = AsyncListing(cluster, request, page_size=2000)
+    listing = AsyncListing(cluster, request, page_size=2000, allow_changes=True)
     for _ in range(_ATTEMPTS):
         items: list[Item] = []
         revisions = set()

@@ -8,7 +8,7 @@ from typing import Any, Self, TypeVar
 
 from ._arrow import to_arrow
 from ._cluster import Cluster, Request, Tls, write_key
-from ._errors import CairnError
+from ._errors import BadRequestError, CairnError
 from ._leases import AsyncLease
 from ._listing import AsyncListing
 from ._locks import AsyncLock, AsyncObserver, holder_of
@@ -19,12 +19,16 @@ from ._watch import AsyncMirror, AsyncWatch
 from ._wire import escape, fence_of, item_of, lease_id, optional_item, to_bytes
 
 T = TypeVar("T")
+# The default is not None, so that a revision which went missing does not drop the condition.
+_ANY_REVISION: Any = object()
 
 
-def _if_match(revision: int | None) -> dict[str, str]:
-    if revision is not None and not isinstance(revision, Integral):
+def _if_match(revision: int) -> dict[str, str]:
+    if revision is _ANY_REVISION:
+        return {}
+    if not isinstance(revision, Integral):
         raise TypeError(f"if_revision is an int, not {type(revision).__name__}")
-    return {} if revision is None else {"If-Match": f'"{revision:d}"'}
+    return {"If-Match": f'"{revision:d}"'}
 
 
 def _begin(function: Callable[[AsyncTransaction], Awaitable[T]],
@@ -82,7 +86,7 @@ class AsyncClient:
             raise
 
     async def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
-                  lease: int | HasLeaseId | None = None, if_revision: int | None = None,
+                  lease: int | HasLeaseId | None = None, if_revision: int = _ANY_REVISION,
                   prev: bool = False, fence: Fencing | None = None,
                   idempotency_key: str | None = None) -> PutResult:
         """Stores the value. `if_revision` is the mod revision that the key must have, or 0 if it
@@ -93,7 +97,7 @@ class AsyncClient:
         return PutResult(answer["revision"], int(answer["version"]), answer["created"],
                          optional_item(answer.get("prev")))
 
-    async def delete(self, key: Data, *, if_revision: int | None = None, prev: bool = False,
+    async def delete(self, key: Data, *, if_revision: int = _ANY_REVISION, prev: bool = False,
                      fence: Fencing | None = None,
                      idempotency_key: str | None = None) -> DeleteResult:
         """Deletes the key if it exists."""
@@ -103,14 +107,22 @@ class AsyncClient:
         return DeleteResult(answer["revision"], bool(answer["deleted"]),
                             optional_item(answer.get("prev")))
 
-    async def delete_prefix(self, prefix: Data, *, fence: Fencing | None = None) -> int:
-        """Deletes all keys with the prefix, in steps, and returns their number."""
+    async def delete_prefix(self, prefix: Data, *, fence: Fencing | None = None,
+                            all: bool = False) -> int:
+        """Deletes all keys with the prefix, in steps, and returns their number. An empty prefix
+        needs `all`."""
         deleted, query, fence = 0, {"prefix": to_bytes(prefix)}, fence_of(fence)
+        if not query["prefix"]:
+            if all is not True:
+                raise BadRequestError("the prefix is empty: pass all=True if you mean all keys")
+            query["all"] = b"true"
         while True:
             try:
                 step = await self._cluster.ask(
                     Request("DELETE", "/v1/kv", query, fence=fence, idempotency_key=write_key()))
             except CairnError as error:
+                if isinstance(error, BadRequestError) and query.pop("all", None):
+                    continue  # Nodes of 0.9.0 neither know nor need the parameter.
                 if deleted:
                     error.committed = "partial"
                 raise
@@ -139,14 +151,16 @@ class AsyncClient:
              keys_only: bool = False, page_size: int = 1000,
              consistency: Consistency | None = None, max_age: Duration | None = None,
              revision: int | None = None, fence: Fencing | None = None,
-             delimiter: Data | None = None) -> AsyncListing:
+             delimiter: Data | None = None, allow_changes: bool = False) -> AsyncListing:
         """Iterates over a prefix, or from `start` up to but not including `end`. With `keys_only`
         the values are empty. With a `delimiter` it lists one level: keys that contain it after the
-        prefix are left out, and the listing collects their folders in `prefixes`."""
+        prefix are left out, and the listing collects their folders in `prefixes`. If the cluster
+        loses the list's moment between two pages it raises CompactedError, unless
+        `allow_changes`."""
         query = {"prefix": prefix, "start": start, "end": end, "reverse": reverse,
                  "keys_only": keys_only, "delimiter": delimiter}
         request = self._read("/v1/kv", query, consistency, max_age, revision, fence)
-        return AsyncListing(self._cluster, request, limit, page_size)
+        return AsyncListing(self._cluster, request, limit, page_size, allow_changes=allow_changes)
 
     async def count(self, prefix: Data = "", *, consistency: Consistency | None = None,
                     max_age: Duration | None = None, revision: int | None = None,

@@ -5,6 +5,7 @@ from collections.abc import AsyncGenerator, AsyncIterator
 from dataclasses import replace
 
 from ._cluster import Cluster, Request
+from ._errors import CompactedError
 from ._types import Item
 from ._wire import item_of, to_bytes, to_key
 
@@ -13,11 +14,11 @@ class AsyncListing:
     """Items in key order. Each iteration reads them anew."""
 
     def __init__(self, cluster: Cluster, request: Request, limit: int | None = None,
-                 page_size: int = 1000) -> None:
+                 page_size: int = 1000, *, allow_changes: bool = False) -> None:
         if limit is not None and limit < 0:
             raise ValueError("a limit must not be negative")
         self.revision = 0
-        """The revision of the latest page. It rises only if the cluster lost the first moment."""
+        """The revision of the latest page. It rises only in a list that allows changes."""
         self.filtered = False
         """Whether the server reports that it left out keys which the user may not read."""
         self.prefixes: list[str] = []
@@ -26,6 +27,8 @@ class AsyncListing:
         self._request = request
         self._limit = limit
         self._page_size = page_size
+        self._allow_changes = (allow_changes or request.query.get("consistency")
+                               not in (None, "linearizable", "lease"))
 
     async def pages(self) -> AsyncGenerator[list[Item], None]:
         """Yields the items of one answer at a time."""
@@ -35,6 +38,9 @@ class AsyncListing:
             size = self._page_size if left is None else min(left, self._page_size)
             query = {**self._request.query, "limit": size, "cursor": cursor}
             page = await self._cluster.ask(replace(self._request, query=query))
+            if cursor and page["revision"] != self.revision and not self._allow_changes:
+                raise CompactedError("the cluster no longer keeps the moment that this list "
+                                     "reads: start again, or pass allow_changes=True")
             self.revision = page["revision"]
             self.filtered |= page.get("filtered", False)
             folders = [*map(to_bytes, page.get("prefixes", ())),

@@ -5,7 +5,6 @@ pinned revision."""
 import asyncio
 import json
 import re
-import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TypeVar
 
@@ -32,8 +31,8 @@ def _encode_condition(condition: Condition) -> Json:
     members = encode_members(condition)
     for name, value in members.items():
         if value is None or (isinstance(value, dict) and None in value.values()):
-            warnings.warn(f"a condition ignores None in {name!r}: give a value, or leave it out",
-                          RuntimeWarning)
+            raise BadRequestError(f"a condition has None in {name!r}: give a value, or leave "
+                                  "it out")
     return members
 
 
@@ -43,6 +42,9 @@ async def send_txn(cluster: Cluster, when: Iterable[Condition], then: Iterable[O
     body = {"if": list(map(_encode_condition, _dicts("when", when))),
             "then": list(map(encode_members, _dicts("then", then))),
             "else": list(map(encode_members, _dicts("otherwise", otherwise)))}
+    if any(each.get("delete_prefix_base64") == "" and each.get("all") is not True
+           for each in body["then"] + body["else"]):
+        raise BadRequestError('delete_prefix is empty: add "all": True if you mean all keys')
     # Without an idempotency key, a transaction that only reads needs no log entry.
     writes = any("get_base64" not in each and "list_base64" not in each
                  for each in body["then"] + body["else"])

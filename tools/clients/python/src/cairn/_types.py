@@ -134,6 +134,7 @@ class Operation(TypedDict, total=False):
     list: Data
     add: Data
     delete_prefix: Data
+    all: bool
     value: Data
     by: int
     limit: int

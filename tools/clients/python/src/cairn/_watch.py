@@ -249,7 +249,8 @@ class AsyncMirror(Resource, ItemMapping):
 
     async def _load(self) -> bool:
         """Returns False if the pages were not all of one moment."""
-        listing = AsyncListing(self._cluster, Request("GET", "/v1/kv", {"prefix": self._prefix}))
+        listing = AsyncListing(self._cluster, Request("GET", "/v1/kv", {"prefix": self._prefix}),
+                               allow_changes=True)
         items: dict[str, Item] = {}
         revisions = set()
         async for page in listing.pages():
