@@ -221,7 +221,11 @@ void delete_prefix(HandlerContext& context, Call&& call, Responder&& respond) {
   options.fence = params.fence();
   options.start = params.text("start").value_or("");
   options.end = params.text("end").value_or("");
-  // A script's unset variable must not delete the whole prefix.
+  // A script's unset variable must not widen the delete, and so an empty `all` does not count.
+  if (params.text("prefix") == "" && (!params.flag("all") || params.text("all") == ""))
+    return answer_bad_request(call, "prefix is empty: add all=true if you mean all keys", respond);
+  if (params.text("start") == "")
+    return answer_bad_request(call, "start is empty: leave it out to set no bound", respond);
   if (params.text("end") == "")
     return answer_bad_request(call, "end is empty: leave it out to delete all the rest", respond);
   options.explain = call.explain;
@@ -305,8 +309,10 @@ constexpr Parameter kDelimiter{
     .help = "List one level: keys with this text after the prefix are folded into `prefixes`."};
 constexpr Parameter kDeletedPrefix{.name = "prefix",
                                    .type = Type::kText,
-                                   .help = "An empty one means all keys.",
+                                   .help = "An empty one needs `all`.",
                                    .missing = "the parameter prefix is missing"};
+constexpr Parameter kAll{
+    .name = "all", .type = Type::kFlag, .help = "all=true lets an empty prefix mean all keys."};
 }  // namespace of_keys
 
 }  // namespace
@@ -372,7 +378,7 @@ std::vector<Route> kv_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = delete_prefix,
-       .parameters = {kDeletedPrefix, kStart, kEnd, kLimit, kCursor, kIdempotencyKey,
+       .parameters = {kDeletedPrefix, kAll, kStart, kEnd, kLimit, kCursor, kIdempotencyKey,
                       kAfterRevision, kFence},
        .body = {RouteBody::Kind::kRefused},
        .answers = {{"More may remain while `next` is not null.", schema_as<PrefixDeleteShape>}}},

@@ -38,23 +38,24 @@ struct OperationShape : kv::FieldListOf<kv::TxnOp> {
       f.json(name, x.key, style::kBytes);
     f.json("value", x.value, style::kBytes);
     f.json("by", x.by);
-    f.json("limit", x.limit, style::range(1, 10'000));
+    f.json("limit", std::uint32_t{x.limit}, style::range(1, 10'000));
     f.json("start", x.start, style::kBytes);
     f.json("end", x.end, style::kBytes);
     f.json("prev", x.return_previous);
     f.json("lease", x.lease);
     f.json("ttl", x.ttl);
     f.json("keep_ttl", x.keep_ttl);
+    f.json("all", false);
   }
 };
 
-/// A member of a body that is null counts as absent.
+/// A member of a body that is null counts as absent, except within a condition.
 std::string nullable_schema(const std::string& schema) {
   return R"({"anyOf":[)" + schema + R"(,{"type":"null"}]})";
 }
 
 std::string condition_schema(Schemas& named) {
-  const std::string operand = R"({"type":["integer","string","null"]})";
+  const std::string operand = R"({"type":["integer","string"]})";
   std::string relations;
   for (const char* name : {"eq", "ne", "lt", "le", "gt", "ge"})
     relations.append(",\"").append(name).append("\":").append(operand);
@@ -62,10 +63,10 @@ std::string condition_schema(Schemas& named) {
       name_schema(named, "ComparisonBody",
                   R"({"oneOf":[)" + operand + R"(,{"type":"object","properties":{)" +
                       relations.substr(1) + R"(},"additionalProperties":false}]})");
-  std::string members = R"("exists":{"type":["boolean","null"]})";
+  std::string members = R"("exists":{"type":"boolean"})";
   for (const char* name : {"key", "prefix", "start", "end"})
     for (const char* form : {"", "_base64"})
-      members.append(",\"").append(name).append(form).append(R"(":{"type":["string","null"]})");
+      members.append(",\"").append(name).append(form).append(R"(":{"type":"string"})");
   for (const char* name :
        {"value", "value_base64", "count", "version", "mod_revision", "create_revision"})
     members.append(",\"").append(name).append("\":").append(comparison);

@@ -57,7 +57,7 @@ struct BytesName {
 /// Which of the members that go with only some operations were given.
 struct OperationExtras {
   bool value = false, by = false, limit = false, prev = false, lease = false, ttl = false;
-  bool start = false, end = false, keep_ttl = false;
+  bool start = false, end = false, keep_ttl = false, all = false;
 };
 
 const char* misplaced(const OperationExtras& has, OpKind kind) {
@@ -72,6 +72,7 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
   if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
   if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
   if (has.keep_ttl && kind != OpKind::kAdd) return "\"keep_ttl\" belongs to add";
+  if (has.all && kind != OpKind::kRemovePrefix) return "\"all\" belongs to delete_prefix";
   if (has.lease && has.ttl) return "\"lease\" and \"ttl\" exclude each other";
   return nullptr;
 }
@@ -116,18 +117,20 @@ class TxnReader {
     std::optional<Scope> scope;
     std::string subject;
     std::optional<std::string> end;
-    json_.object([&](std::string_view name) {
-      const BytesName bytes(name);
-      if (const auto named = look_up(kScopes, bytes.stem)) {
-        if (scope) return json_.complain("a condition has only one of key, prefix and start");
-        scope = named;
-        subject = key(bytes, *named != Scope::kKey);
-      } else if (bytes.stem == "end" && !end) {
-        end = bytes.read(json_);
-      } else {
-        question(name);
-      }
-    });
+    json_.object(
+        [&](std::string_view name) {
+          const BytesName bytes(name);
+          if (const auto named = look_up(kScopes, bytes.stem)) {
+            if (scope) return json_.complain("a condition has only one of key, prefix and start");
+            scope = named;
+            subject = key(bytes, *named != Scope::kKey);
+          } else if (bytes.stem == "end" && !end) {
+            end = bytes.read(json_);
+          } else {
+            question(name);
+          }
+        },
+        JsonReader::Null::kIsRefused);
     if (!scope) return json_.complain("the condition has neither \"key\" nor \"prefix\"");
     if (end && scope != Scope::kRange) return json_.complain("\"end\" belongs to \"start\"");
     if (txn_.conditions.size() == first)
@@ -177,10 +180,12 @@ class TxnReader {
     };
     if (!json_.at('{')) return add(Relation::kEqual);
     const std::size_t before = txn_.conditions.size();
-    json_.object([&](std::string_view name) {
-      if (const auto relation = look_up(kRelations, name)) return add(*relation);
-      json_.unknown(name, "a comparison has eq, ne, lt, le, gt or ge");
-    });
+    json_.object(
+        [&](std::string_view name) {
+          if (const auto relation = look_up(kRelations, name)) return add(*relation);
+          json_.unknown(name, "a comparison has eq, ne, lt, le, gt or ge");
+        },
+        JsonReader::Null::kIsRefused);
     if (txn_.conditions.size() == before)
       json_.complain("the comparison is empty: add eq, ne, lt, le, gt or ge");
   }
@@ -200,6 +205,8 @@ class TxnReader {
     if (!named)
       return json_.complain("expected one of put, delete, get, list, add and delete_prefix");
     if (const char* fault = misplaced(has, op.kind)) json_.complain(fault);
+    if (op.kind == OpKind::kRemovePrefix && op.key.empty() && !has.all)
+      json_.complain(R"(the prefix is empty: add "all":true if you mean all keys)");
   }
 
   void extra(std::string_view name, kv::TxnOp& op, OperationExtras& has) {
@@ -219,6 +226,8 @@ class TxnReader {
       const std::uint64_t limit = json_.number();
       if (limit == 0 || limit > kTxnListLimitMax) json_.complain("expected 1 to 10000");
       op.limit = static_cast<std::uint32_t>(limit);
+    } else if (name == "all") {
+      has.all = json_.boolean();
     } else if (name == "prev") {
       has.prev = true;
       op.return_previous = json_.boolean();
@@ -236,7 +245,7 @@ class TxnReader {
       json_.unknown(name,
                     "an operation is put (with value, lease, ttl, prev), delete (with prev), get, "
                     "list (with limit, start, end), add (with by, lease, ttl, keep_ttl) or "
-                    "delete_prefix");
+                    "delete_prefix (with all)");
     }
   }
 

@@ -90,7 +90,6 @@ bool Conditions::fit(kv::WriteOptions& options) const {
 }
 
 void expect_revision(kv::WriteOptions& options, kv::Revision current) {
-  options.if_absent = current == 0;
   options.if_revision = current;
 }
 

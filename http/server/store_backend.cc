@@ -9,11 +9,15 @@ namespace {
 
 using kv::Answering;
 
-/// Returns what calls `(store.*method)(arguments..., callback)`, once.
+/// Returns what calls `(store.*method)(arguments..., callback)`, once. The method may also be one
+/// of the store's driver.
 template <class Method, class... Arguments>
 auto with(Method method, Arguments... arguments) {
   return [method, ... kept = std::move(arguments)](kv::Store& store, auto callback) mutable {
-    (store.*method)(std::move(kept)..., std::move(callback));
+    if constexpr (std::invocable<Method, kv::Driver&, Arguments..., decltype(callback)>)
+      (*store.driver().*method)(std::move(kept)..., std::move(callback));
+    else
+      (store.*method)(std::move(kept)..., std::move(callback));
   };
 }
 
@@ -84,7 +88,7 @@ class ThreadBackend final : public StoreBackend {
     const std::size_t bytes = prefix.size();
     call<kv::RemovePrefixResult>(
         bytes, std::move(done), Answering::kAlways,
-        with(&kv::Store::async_remove_prefix, std::move(prefix), std::move(options)));
+        with(&kv::Driver::remove_prefix, std::move(prefix), std::move(options)));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
     lengthen(options.timeout);
@@ -104,7 +108,7 @@ class ThreadBackend final : public StoreBackend {
     if (auto* events = std::get_if<kv::EventsRequest>(&request); events != nullptr && events->take)
       thread_.relay_events(*events, done);
     call<kv::Reply>(bytes, std::move(done), writes ? Answering::kAlways : Answering::kIfRoom,
-                    with(&kv::Store::async_request, std::move(request)));
+                    with(&kv::Driver::request, std::move(request)));
   }
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {
     using Backup = std::shared_ptr<kv::BackupStream>;

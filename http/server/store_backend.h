@@ -7,11 +7,14 @@
 #include <utility>
 #include <vector>
 
+#include "cairn/kv/driver.h"
 #include "cairn/kv/store.h"
 #include "http/handlers/backend.h"
 
 namespace cairn::http {
 
+/// Prefix deletes and requests go straight to the store's driver, because HTTP has rules of its own
+/// for an empty prefix and for a list without a limit.
 class StoreBackend : public Backend {
  public:
   /// `store` outlives the server that uses this.
@@ -64,7 +67,7 @@ class StoreBackend : public Backend {
   void remove_prefix(std::string prefix, kv::RemovePrefixOptions options,
                      kv::Callback<kv::RemovePrefixResult> done) override {
     lengthen(options.timeout);
-    store_.async_remove_prefix(std::move(prefix), std::move(options), std::move(done));
+    store_.driver()->remove_prefix(std::move(prefix), std::move(options), std::move(done));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
     lengthen(options.timeout);
@@ -76,7 +79,7 @@ class StoreBackend : public Backend {
   }
   void request(kv::Request request, kv::Callback<kv::Reply> done) override {
     lengthen(request);
-    store_.async_request(std::move(request), std::move(done));
+    store_.driver()->request(std::move(request), std::move(done));
   }
   std::size_t operations_max() const override { return store_.options().batch_operations_max; }
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {

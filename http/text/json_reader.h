@@ -20,20 +20,24 @@ class JsonReader {
   explicit JsonReader(std::string_view text)
       : body_(text.substr(text.starts_with("\xef\xbb\xbf") ? 3 : 0)), text_(body_) {}
 
+  enum class Null { kIsAbsent, kIsRefused };
+
   /// Calls `member` with each name. It must read the value or call unknown(), which also keeps the
-  /// number of names small. A name that comes twice is a complaint. A member that is null
-  /// counts as absent.
+  /// number of names small. A name that comes twice is a complaint. `nulls` says what becomes of a
+  /// member that is null.
   template <class Member>
-  void object(Member member) {
+  void object(Member member, Null nulls = Null::kIsAbsent) {
     if (!open('{', '}', "an object")) return;
     const std::size_t first = names_.size();
     do {
       const std::string_view name = member_name(first);
       if (complaint_) return;
-      if (null())
+      if (!null())
+        member(name);
+      else if (nulls == Null::kIsAbsent)
         names_.pop_back();
       else
-        member(name);
+        complain("null is no operand: give a value, or leave the member out");
       if (complaint_) return was_in_member(name);
     } while (take(','));
     names_.resize(first);

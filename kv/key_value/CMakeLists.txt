@@ -6,6 +6,7 @@ cairn_library(kv_key_value
   get_many.cc
   held_lease.cc
   key_value.cc
+  lists.cc
   lock.cc
   lost_claim.cc
   pinned_reads.cc

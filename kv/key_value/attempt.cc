@@ -113,8 +113,9 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
   if (found == listings_.end()) return std::vector{TxnOp::list(std::string(prefix), asked, bounds)};
   const Listing& listing = found->second;
   if (listing.more && (!limit || listing.items.size() < wanted))
-    return Error(Errc::kTooLarge, "the prefix has more than the " + std::to_string(kListedMax) +
-                                      " keys that a transaction can list: give a limit");
+    return Error(Errc::kTooLarge,
+                 "the lists of a transaction can have 5,000 items together, and this prefix has "
+                 "more: give a limit");
 
   std::map<std::string_view, std::optional<Item>> merged;
   for (const Item& item : listing.items) merged.emplace(item.key, item);
@@ -187,6 +188,12 @@ bool Attempt::guards_can_recover() const {
   return std::any_of(guards_.begin(), guards_.end(), [](const Compare& guard) {
     return guard.scope != Compare::Scope::kKey || guard.number == 0;
   });
+}
+
+std::size_t Attempt::listed() const {
+  std::size_t items = 0;
+  for (const auto& [range, listing] : listings_) items += listing.items.size();
+  return items;
 }
 
 std::string Attempt::updated_key() const {

@@ -50,6 +50,8 @@ class Attempt {
   /// Returns the first key that the attempt both reads and writes, or "". Two concurrent attempts
   /// with the same such key cannot both commit.
   [[nodiscard]] std::string updated_key() const;
+  /// Returns how many items the lists of this attempt have read.
+  [[nodiscard]] std::size_t listed() const;
 
  private:
   struct Listing {

@@ -14,11 +14,13 @@
 
 #include "cairn/kv/driver.h"
 #include "kv/key_value/waiting.h"
+#include "kv/key_value/whole_list.h"
 
 namespace cairn::kv {
 namespace {
 
 using calls::or_dropped;
+using calls::refuse_soon;
 using calls::wait_for;
 
 LeaseRequest lease_grant(std::chrono::milliseconds ttl, std::string near) {
@@ -41,19 +43,36 @@ Error lifetime_without_put() {
   return Error(Errc::kBadRequest, "only a put takes a lease or a ttl: leave them out of a delete");
 }
 
-/// Fails a call on the callback thread, as the driver would.
-template <class T>
-void refuse_soon(KeyValue& kv, const Error& error, Callback<T> done) {
-  kv.async_sleep({},
-                 [error, done = or_dropped(std::move(done))](const Result<void>&) { done(error); });
+bool has_key_condition(const WriteOptions& options) {
+  return options.if_absent || options.if_revision.given() || options.require_revision ||
+         options.require_revision_in;
+}
+
+/// Refuses the options that a batch cannot honour.
+std::optional<Error> refuse_batch(const WriteBatch& batch, const WriteOptions& options) {
+  if (has_lifetime(options) && puts_nothing(batch)) return lifetime_without_put();
+  if (options.return_previous)
+    return Error(Errc::kBadRequest, "a batch returns no previous items: use txn()");
+  const auto& all = batch.operations();
+  const auto has_other_key = [&all](const auto& one) { return one.key != all.front().key; };
+  if (has_key_condition(options) && std::ranges::any_of(all, has_other_key))
+    return Error(Errc::kBadRequest,
+                 "a condition of WriteOptions is about one key, and the batch has several: use "
+                 "WriteBatch::require() or require_absent()");
+  return std::nullopt;
 }
 
 /// Says whether a batch can be answered without a node. An empty batch with a condition goes to the
 /// node, which refuses it.
 bool asks_nothing(const WriteBatch& batch, const WriteOptions& options) {
-  return batch.operations().empty() && batch.requirements().empty() && !options.if_absent &&
-         options.if_revision == 0 && !options.require_revision && !options.require_revision_in &&
-         !options.fence && !options.timeout.over();
+  return batch.operations().empty() && batch.requirements().empty() &&
+         !has_key_condition(options) && !options.fence && !options.timeout.over();
+}
+
+/// Makes a scan without a limit ask for pages of the usual size.
+ScanOptions in_pages(ScanOptions options) {
+  options.limit = std::uint32_t{options.limit};
+  return options;
 }
 
 /// The state of a paginated scan. `Visited` is Item or ScanResult.
@@ -76,18 +95,8 @@ struct PageWalk {
   /// Refuses a page from another snapshot if the scan must read a single snapshot. Items do not
   /// carry their page's revision, so their visitor could not notice the change.
   [[nodiscard]] std::optional<Error> refusal_of(const ScanResult& page) const {
-    const Consistency level = options.read.consistency;
-    const bool needs_one_moment =
-        std::is_same_v<Visited, Item> && !options.allow_changes && options.read.revision == 0 &&
-        (level == Consistency::kLinearizable || level == Consistency::kLease);
-    const bool same_moment = page.served.path == ReadPath::kPinned ||
-                             page.served.path == ReadPath::kHistory || page.revision == moment;
-    if (!needs_one_moment || visited == 0 || same_moment) return std::nullopt;
-    Error lost(
-        Errc::kCompacted,
-        "the snapshot that this scan reads is no longer kept: start again, or set allow_changes");
-    lost.revision = page.revision;
-    return lost;
+    if (!std::is_same_v<Visited, Item> || visited == 0) return std::nullopt;
+    return calls::refuse_other_moment(options, moment, page);
   }
 
   /// Visits a page or its items, and says whether another page is wanted.
@@ -112,7 +121,7 @@ struct PageWalk {
 template <class Visited>
 Result<std::uint64_t> walk_pages(const KeyValue& kv, ScanOptions options,
                                  const std::function<bool(const Visited&)>& visit) {
-  PageWalk<Visited> walk{std::move(options), nullptr};
+  PageWalk<Visited> walk{in_pages(std::move(options)), nullptr};
   if (visit) walk.visit = std::cref(visit);  // By reference, so that `visit` keeps its state.
   if (auto refused = walk.refusal()) return std::move(*refused);
   if constexpr (std::is_same_v<Visited, Item>)
@@ -167,15 +176,9 @@ Result<RemoveResult> KeyValue::remove(StringViewArg key, WriteOptions options) {
 }
 
 Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions options) {
+  if (auto refused = refuse_batch(batch, options)) return std::move(*refused);
   return wait_for<BatchResult>(*driver_, [&](Callback<BatchResult>&& done) {
     async_write(batch, std::move(options), std::move(done));
-  });
-}
-
-Result<RemovePrefixResult> KeyValue::remove_prefix(StringViewArg prefix,
-                                                   RemovePrefixOptions options) {
-  return wait_for<RemovePrefixResult>(*driver_, [&](Callback<RemovePrefixResult>&& done) {
-    driver_->remove_prefix(std::string(prefix), std::move(options), std::move(done));
   });
 }
 
@@ -192,13 +195,6 @@ Result<ReadResult> KeyValue::read(StringViewArg key, ReadOptions options) const 
   });
 }
 
-Result<ScanResult> KeyValue::scan(ScanOptions options) const {
-  if (auto page = driver_->try_scan(options)) return std::move(*page);
-  return wait_for<ScanResult>(*driver_, [&](Callback<ScanResult>&& done) {
-    driver_->scan(std::move(options), std::move(done));
-  });
-}
-
 Result<std::uint64_t> KeyValue::for_each(ScanOptions options,
                                          const std::function<bool(const Item&)>& visit) const {
   return walk_pages(*this, std::move(options), visit);
@@ -207,12 +203,6 @@ Result<std::uint64_t> KeyValue::for_each(ScanOptions options,
 Result<std::uint64_t> KeyValue::for_each_page(
     ScanOptions options, const std::function<bool(const ScanResult&)>& visit) const {
   return walk_pages(*this, std::move(options), visit);
-}
-
-Result<Reply> KeyValue::request(Request request) {
-  return wait_for<Reply>(*driver_, [&](Callback<Reply>&& done) {
-    driver_->request(std::move(request), std::move(done));
-  });
 }
 
 Result<Lease> KeyValue::grant_lease(std::chrono::milliseconds ttl, StringViewArg near) {
@@ -250,11 +240,8 @@ void KeyValue::async_remove(StringArg key, WriteOptions options, Callback<Remove
 }
 
 void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done) {
-  if (has_lifetime(options) && puts_nothing(batch))
-    return refuse_soon(*this, lifetime_without_put(), std::move(done));
-  if (options.return_previous)
-    return refuse_soon(*this, {Errc::kBadRequest, "a batch returns no previous items: use txn()"},
-                       std::move(done));
+  if (auto refused = refuse_batch(batch, options))
+    return refuse_soon(*this, *refused, std::move(done));
   if (asks_nothing(batch, options)) {
     return async_sleep({}, [done = or_dropped(std::move(done))](const Result<void>& runs) {
       runs ? done(BatchResult()) : done(runs.error());
@@ -263,32 +250,19 @@ void KeyValue::async_write(WriteBatch batch, WriteOptions options, Callback<Batc
   driver_->write(std::move(batch), std::move(options), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_remove_prefix(StringArg prefix, RemovePrefixOptions options,
-                                   Callback<RemovePrefixResult> done) {
-  driver_->remove_prefix(std::move(prefix), std::move(options), or_dropped(std::move(done)));
-}
-
 void KeyValue::async_get(StringArg key, ReadOptions options, Callback<ReadResult> done) const {
   driver_->get(std::move(key), std::move(options), or_dropped(std::move(done)));
 }
 
-void KeyValue::async_scan(ScanOptions options, Callback<ScanResult> done) const {
-  driver_->scan(std::move(options), or_dropped(std::move(done)));
-}
-
 void KeyValue::async_for_each(ScanOptions options, std::function<bool(const Item&)> visit,
                               Callback<std::uint64_t> done) const {
-  begin_walk<Item>(*this, {std::move(options), std::move(visit)}, std::move(done));
+  begin_walk<Item>(*this, {in_pages(std::move(options)), std::move(visit)}, std::move(done));
 }
 
 void KeyValue::async_for_each_page(ScanOptions options,
                                    std::function<bool(const ScanResult&)> visit,
                                    Callback<std::uint64_t> done) const {
-  begin_walk<ScanResult>(*this, {std::move(options), std::move(visit)}, std::move(done));
-}
-
-void KeyValue::async_request(Request request, Callback<Reply> done) {
-  driver_->request(std::move(request), or_dropped(std::move(done)));
+  begin_walk<ScanResult>(*this, {in_pages(std::move(options)), std::move(visit)}, std::move(done));
 }
 
 void KeyValue::async_grant_lease(std::chrono::milliseconds ttl, StringArg near,

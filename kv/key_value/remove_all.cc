@@ -1,5 +1,7 @@
-// remove_all(), which repeats remove_prefix() until no cursor is left.
+// remove_prefix() and remove_all(), which take the driver's steps until no cursor is left.
 #include <algorithm>
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -7,44 +9,63 @@
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/waiting.h"
+#include "kv/key_value/whole_list.h"
 
 namespace cairn::kv {
 namespace {
 
+bool is_given_empty(const OptionalString& bound) {
+  return bound.given() && bound.empty();
+}
+
 class PrefixRemoval : public std::enable_shared_from_this<PrefixRemoval> {
  public:
-  PrefixRemoval(const KeyValue& kv, std::string prefix, RemoveAllOptions options,
-                Callback<RemoveAllResult> done)
+  PrefixRemoval(const KeyValue& kv, std::string prefix, RemovePrefixOptions options,
+                Callback<RemovePrefixResult> done)
       : kv_(detail::stoppable(kv, options.stop)),
         prefix_(std::move(prefix)),
         options_(std::move(options)),
         done_(std::move(done)) {}
 
-  void start() {
-    if (prefix_.empty() && options_.start.empty() && options_.end.empty() && !options_.all_keys)
-      return fail(Error(Errc::kBadRequest,
-                        "an empty prefix would delete every key: set all_keys if you mean that"));
-    take_step({});
+  void start(bool all_keys) {
+    if (is_given_empty(options_.start) || is_given_empty(options_.end))
+      return fail(Error(Errc::kBadRequest, "start or end is empty: leave it out to set no bound"));
+    if (prefix_.empty() && options_.start.empty() && options_.end.empty() && !all_keys)
+      return fail(calls::empty_prefix());
+    take_step(options_);
   }
 
  private:
-  void take_step(std::string cursor) {
+  void take_step(RemovePrefixOptions step) {
     if (options_.stop.stop_requested()) return fail(calls::cancelled());
-    auto stepped = [self = shared_from_this()](Result<RemovePrefixResult> step) {
-      if (!step) return self->fail(std::move(step).error());
-      self->so_far_.deleted += step->deleted;
-      self->so_far_.revision = std::max(self->so_far_.revision, step->revision);
-      if (!step->next) return self->done_(self->so_far_);
-      self->take_step(std::move(*step->next));
+    auto stepped = [self = shared_from_this()](Result<RemovePrefixResult> result) {
+      result ? self->go_on(std::move(*result)) : self->fail(std::move(result).error());
     };
-    kv_.async_remove_prefix(prefix_,
-                            {.cursor = std::move(cursor),
-                             .timeout = options_.timeout,
-                             .fence = options_.fence,
-                             .start = options_.start,
-                             .end = options_.end},
-                            kv_.cancellable<RemovePrefixResult>(options_.stop, Committed::kUnknown,
-                                                                std::move(stepped)));
+    kv_.driver()->remove_prefix(std::string(prefix_), std::move(step),
+                                kv_.cancellable<RemovePrefixResult>(
+                                    options_.stop, Committed::kUnknown, std::move(stepped)));
+  }
+
+  void go_on(RemovePrefixResult step) {
+    step.deleted += so_far_.deleted;
+    step.revision = std::max(step.revision, so_far_.revision);
+    step.replayed = step.replayed && (steps_ == 0 || so_far_.replayed);
+    so_far_ = std::move(step);
+    ++steps_;
+    if (!so_far_.next || !calls::asks_for_all(options_)) return done_(so_far_);
+    RemovePrefixOptions next = options_;
+    next.cursor = *so_far_.next;
+    if (!next.idempotency_key.empty()) next.idempotency_key = key_of_step(next.cursor);
+    take_step(std::move(next));
+  }
+
+  /// Each later step has an idempotency key of its own, which a repeat of the call finds again. A
+  /// repeat may get further in a step, so the key depends on the cursor. It also depends on the
+  /// step's number, since the cursors of a user who may not read the keys can all be equal.
+  [[nodiscard]] std::string key_of_step(const std::string& cursor) const {
+    const std::string& key = options_.idempotency_key;
+    return key.substr(0, kIdempotencyKeyBytesMax - 42) + '#' + std::to_string(steps_) + '#' +
+           std::to_string(std::hash<std::string>()(cursor + key));
   }
 
   /// A step's error speaks only of that step, so it may say "not committed" after earlier deletes.
@@ -55,12 +76,28 @@ class PrefixRemoval : public std::enable_shared_from_this<PrefixRemoval> {
 
   KeyValue kv_;
   const std::string prefix_;
-  const RemoveAllOptions options_;
-  const Callback<RemoveAllResult> done_;
-  RemoveAllResult so_far_;
+  const RemovePrefixOptions options_;
+  const Callback<RemovePrefixResult> done_;
+  RemovePrefixResult so_far_;
+  std::uint64_t steps_ = 0;
 };
 
 }  // namespace
+
+Result<RemovePrefixResult> KeyValue::remove_prefix(StringViewArg prefix,
+                                                   RemovePrefixOptions options) {
+  return calls::wait_for<RemovePrefixResult>(*driver_, [&](Callback<RemovePrefixResult>&& done) {
+    calls::inner_of(*this).async_remove_prefix(std::string(prefix), std::move(options),
+                                               std::move(done));
+  });
+}
+
+void KeyValue::async_remove_prefix(StringArg prefix, RemovePrefixOptions options,
+                                   Callback<RemovePrefixResult> done) {
+  std::make_shared<PrefixRemoval>(*this, std::move(prefix), std::move(options),
+                                  calls::or_dropped(std::move(done)))
+      ->start(false);
+}
 
 Result<RemoveAllResult> KeyValue::remove_all(StringViewArg prefix, RemoveAllOptions options) {
   return calls::wait_for<RemoveAllResult>(*driver_, [&](Callback<RemoveAllResult>&& done) {
@@ -71,9 +108,16 @@ Result<RemoveAllResult> KeyValue::remove_all(StringViewArg prefix, RemoveAllOpti
 
 void KeyValue::async_remove_all(StringArg prefix, RemoveAllOptions options,
                                 Callback<RemoveAllResult> done) {
-  std::make_shared<PrefixRemoval>(*this, std::move(prefix), std::move(options),
-                                  calls::or_dropped(std::move(done)))
-      ->start();
+  RemovePrefixOptions steps{.timeout = options.timeout,
+                            .fence = std::move(options.fence),
+                            .start = std::move(options.start),
+                            .end = std::move(options.end),
+                            .stop = std::move(options.stop)};
+  auto ended = [done = calls::or_dropped(std::move(done))](const Result<RemovePrefixResult>& all) {
+    all ? done(RemoveAllResult{all->deleted, all->revision}) : done(all.error());
+  };
+  std::make_shared<PrefixRemoval>(*this, std::move(prefix), std::move(steps), std::move(ended))
+      ->start(options.all_keys);
 }
 
 }  // namespace cairn::kv

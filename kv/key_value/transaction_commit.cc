@@ -11,6 +11,8 @@
 namespace cairn::kv {
 namespace {
 
+constexpr std::size_t kListedTogetherMax = 5000;
+
 Compare always_true(const std::string& key) {
   return {.key = key, .relation = Compare::Relation::kGreaterOrEqual};
 }
@@ -97,6 +99,11 @@ void Transaction::Run::commit_failed(const std::shared_ptr<const Txn>& txn, unsi
     unsettled_ = true;
     may_still_commit_ = may_still_commit_ || (keyed() && attempt_.guards_can_recover());
   }
+  // The commit checks each listed item twice, so the node's limit is not the function's.
+  if (error.code == Errc::kTooLarge && attempt_.listed() > kListedTogetherMax)
+    return done(last_word(
+        Error(Errc::kTooLarge,
+              "the lists of a transaction can have 5,000 items together: give them limits")));
   const bool asks_again = keyed() || (unsettled_ && !txn->idempotency_key.empty());
   const calls::Micros pause = calls::pause_after(driver_, failures);
   if (!asks_again || !calls::is_transient(error) || driver_.now() + pause >= commit_deadline_)
@@ -117,6 +124,15 @@ Result<calls::Verdict> Transaction::Run::without_writes() const {
   if (failure_) return last_word(*failure_);
   if (may_still_commit_) return last_word(Error(Errc::kOutcomeUnknown, "the function gave up"));
   return Verdict(Concluded{{!aborted_, moment_, conflicts_ + 1, false, result_}, {}});
+}
+
+/// The time of an attempt tells a slow function from many conflicts.
+Error Transaction::Run::out_of_time(Errc code, const std::string& how) const {
+  const auto text = [](calls::Micros time) { return std::to_string(time.count() / 1000) + " ms"; };
+  return Error(code, "the transaction's timeout of " + text(deadline_ - began_) + " " + how +
+                         "; attempt " + std::to_string(attempts_begun_) + " of its function took " +
+                         text(driver_.now() - attempt_began_) +
+                         ": give it a longer timeout, or do less in the function");
 }
 
 /// Marks the final error as Committed::kUnknown if a commit may still arrive, because "not

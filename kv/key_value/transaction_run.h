@@ -56,7 +56,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
         driver_(*kv_.driver()),
         kind_(kind),
         options_(std::move(options)),
-        deadline_(driver_.now() + options_.timeout.or_else(driver_.timeout())),
+        deadline_(began_ + options_.timeout.or_else(driver_.timeout())),
         last_retry_(deadline_ - (deadline_ - driver_.now()) / 10),
         read_back_(std::move(read_back)) {}
   Run(const Run&) = delete;
@@ -193,6 +193,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
 
   void send(Txn txn, calls::Micros deadline, Committed if_cancelled, Callback<TxnResult> done) {
     if (options_.stop.stop_requested()) return done(calls::cancelled());
+    if (driver_.now() >= deadline_) return done(out_of_time(Errc::kTimeout, "was used up"));
     txn.timeout = calls::time_until(driver_, deadline);
     kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
   }
@@ -296,15 +297,20 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   [[nodiscard]] Verdict committed(TxnResult& answer) const;
   [[nodiscard]] Result<Verdict> without_writes() const;
   [[nodiscard]] Error last_word(Error error) const;
+  [[nodiscard]] Error out_of_time(Errc code, const std::string& how) const;
 
   void retry(Callback<Verdict> done) {
     const calls::Micros pause =
         calls::backoff(driver_, conflicts_, kConflictPauseFirst, kConflictPauseMax);
-    if (++conflicts_ >= options_.attempts_max || driver_.now() + pause >= last_retry_) {
+    if (++conflicts_ >= options_.attempts_max) {
       return done(
           last_word(Error(Errc::kTxnConflict, "other writes were in the way of " +
                                                   std::to_string(conflicts_) + " attempts")));
     }
+    if (driver_.now() + pause >= last_retry_)
+      return done(last_word(out_of_time(Errc::kTxnConflict, "leaves no time for another attempt")));
+    attempt_began_ = driver_.now();
+    ++attempts_begun_;
     const std::string updated = std::exchange(attempt_, {}).updated_key();
     conflict_ = false;
     fetches_ = unpins_ = 0;
@@ -378,6 +384,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Driver& driver_;
   const Kind kind_;
   const TransactOptions options_;
+  const calls::Micros began_ = driver_.now();
   const calls::Micros deadline_;
   /// No attempt begins after this time: with so little left, its outcome might stay unknown.
   const calls::Micros last_retry_;
@@ -388,6 +395,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   Callback<Concluded> done_;   // of an asynchronous call
 
   calls::Attempt attempt_;
+  calls::Micros attempt_began_ = began_;
+  std::uint32_t attempts_begun_ = 1;
   std::vector<TxnOp> wanted_;  // the reads that the function is waiting for
   std::optional<Error> failure_;
   std::exception_ptr thrown_;  // what the function itself has thrown

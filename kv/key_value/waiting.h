@@ -56,6 +56,13 @@ template <class T>
   return [](const Result<T>&) {};
 }
 
+/// Fails a call on the callback thread, as the driver would.
+template <class T>
+void refuse_soon(KeyValue& kv, const Error& error, Callback<T> done) {
+  kv.async_sleep({},
+                 [error, done = or_dropped(std::move(done))](const Result<void>&) { done(error); });
+}
+
 /// Returns the handle for the internal requests of a multi-step call (see Driver::inner()).
 [[nodiscard]] inline KeyValue inner_of(const KeyValue& kv) {
   std::shared_ptr<Driver> inner = kv.driver()->inner();
@@ -90,10 +97,9 @@ template <class T>
          (retryable(error.code) && error.code != Errc::kUpgradePending);
 }
 
-/// Returns what is left until a deadline. It is never 0, which would mean the default timeout.
+/// Returns what is left until a deadline.
 [[nodiscard]] inline Timeout time_until(const Driver& driver, Micros deadline) {
-  const Micros left = deadline - driver.now();
-  return left == Micros{0} ? Micros{-1} : left;
+  return deadline - driver.now();
 }
 
 /// Returns `usual`, or what is left until the deadline if that is less.
@@ -117,6 +123,13 @@ template <class T>
 
 [[nodiscard]] inline Error given_no_time() {
   return Error(Errc::kTimeout, "the call was given no time");
+}
+
+[[nodiscard]] inline Error empty_prefix() {
+  return Error(
+      Errc::kBadRequest,
+      "an empty prefix would delete every key: call remove_all() with all_keys if you mean "
+      "that");
 }
 
 [[nodiscard]] inline Error cancelled(Committed committed = Committed::kNo) {

@@ -117,7 +117,8 @@ Caller DoorServer::caller_of(const Ticket& ticket) const {
 void DoorServer::begin_on_node(const Ticket& ticket, Request& request) {
   Node& node = seams_.node();
   const Caller who = caller_of(ticket);
-  const Timeout timeout = milliseconds{request.deadline_ms};
+  const Timeout timeout =
+      request.deadline_ms == 0 ? Timeout() : Timeout(milliseconds{request.deadline_ms});
   const auto answer = [ticket](auto result) {
     ticket.server->answered_with(ticket, std::move(result));
   };

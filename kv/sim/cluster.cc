@@ -310,7 +310,7 @@ void Cluster::async_get(std::uint64_t node, kv::StringArg key, kv::ReadOptions o
 }
 void Cluster::async_scan(std::uint64_t node, kv::ScanOptions options,
                          kv::Callback<kv::ScanResult> done) {
-  impl().then(impl().world.scan(node, std::move(options)), std::move(done));
+  this->node(node).async_scan(std::move(options), std::move(done));
 }
 
 kv::Result<kv::PutResult> Cluster::put(std::uint64_t node, kv::StringArg key, kv::StringArg value,
@@ -330,7 +330,7 @@ kv::Result<kv::ReadResult> Cluster::get(std::uint64_t node, kv::StringArg key,
   return impl().wait(impl().world.get(node, std::move(key), options));
 }
 kv::Result<kv::ScanResult> Cluster::scan(std::uint64_t node, kv::ScanOptions options) {
-  return impl().wait(impl().world.scan(node, std::move(options)));
+  return this->node(node).scan(std::move(options));
 }
 
 // --- what is seen

@@ -349,7 +349,7 @@ ClusterView Store::cluster() const {
                      [this](const Node& node) { return node.cluster(impl_->who); });
 }
 
-void Store::async_cluster(milliseconds timeout, Callback<ClusterView> done) const {
+void Store::async_cluster(Timeout timeout, Callback<ClusterView> done) const {
   KeyValue(*this).async_ask(ClusterRequest{timeout}, std::move(done));
 }
 

@@ -14,6 +14,7 @@
 #include "cairn/kv/iterator.h"
 #include "cairn/kv/store.h"
 #include "kv/command/util/range.h"
+#include "kv/key_value/whole_list.h"
 #include "kv/node/replica/read/scans.h"
 #include "kv/store/host/store_impl.h"
 
@@ -44,7 +45,9 @@ Result<std::optional<Item>> Snapshot::get(StringViewArg key) const {
 
 Result<ScanResult> Snapshot::scan(const ScanOptions& options) const {
   if (!impl_) return snapshot_moved_from();
-  return impl_->view->scan(options);
+  if (!calls::asks_for_all(options)) return impl_->view->scan(options);
+  return calls::WholeList<ScanOptions, ScanResult>(options).gather(
+      [this](const ScanOptions& page) { return impl_->view->scan(page); });
 }
 
 Result<Snapshot> Store::snapshot(ReadOptions options) const {

@@ -282,7 +282,7 @@ TEST_F(Routes, DeletePrefix_GoesOnInSteps) {
   const Answer missing = remove("/v1/kv");
   EXPECT_EQ(code_of(missing), "bad_request");
   EXPECT_EQ(member(missing, "committed"), "no");
-  remove("/v1/kv?prefix=", "Idempotency-Key: k\r\n");
+  remove("/v1/kv?prefix=&all=true", "Idempotency-Key: k\r\n");
   on_loop([](FakeBackend& b) { EXPECT_EQ(b.last_remove_prefix.idempotency_key, "k"); });
   EXPECT_EQ(member(get("/v1/kv?count_only"), "count"), "0");
 }

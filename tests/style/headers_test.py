@@ -112,6 +112,16 @@ class Headers(unittest.TestCase):
                                "void use(Store& store) {" + ";".join(calls) + ";}")
             self.assertEqual(["std::to_string" in error for error in errors], [True] * len(calls))
 
+    def test_ATransactFunctionThatCanFail_IsRefusedWithAdvice(self):
+        calls = ["kv.transact([](Transaction&) -> Result<int> { return 1; })",
+                 "kv.transact([](auto&) { return false; })",
+                 "kv.async_transact([](Transaction&) { return Error(Errc::kIo); }, {}, {})",
+                 "async_transact(kv, std::function<Result<void>(Transaction&)>(), [](auto) {})"]
+        errors = errors_of("#include <cairn/kv/async.h>\nusing namespace cairn::kv;\n"
+                           "void use(KeyValue& kv) {" + ";".join(calls) + ";"
+                           "kv.transact([](Transaction&) { return 7; }); }")
+        self.assertEqual(["try_transact" in error for error in errors], [True] * len(calls))
+
     def test_ALambdaThatWouldBeDestroyedTwice_IsRefusedWithAdvice(self):
         errors = errors_of(COROUTINE)
         if errors:

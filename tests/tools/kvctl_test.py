@@ -73,11 +73,12 @@ class KvctlTest(DoorTest):
         self.refused(2, "put", "k", "v", "--file", "f")
         self.refused(2, "put", "k", "--file", "/nonexistent")
 
-    def test_put_takes_whatever_follows_the_key(self):
-        for value in ("-h", "--help", "--if-absent", "-----BEGIN KEY-----\nx\n", "--file", "-1",
-                      "--no-such-flag=1", "--output"):
+    def test_put_takes_whatever_follows_the_key_but_its_flags(self):
+        for value in ("-h", "--help", "-----BEGIN KEY-----\nx\n", "-1", "--no-such-flag=1"):
             self.ok("put", "opt", value)
             self.assertEqual(self.door.items[b"opt"], value.encode())
+        for flag in ("--if-absent", "--file", "--output"):
+            self.assertIn("write -- before it", self.refused(2, "put", "opt", flag))
         self.ok("put", "opt", "--timeout", "5s", "-h", "--prev")
         self.assertEqual(self.door.items[b"opt"], b"-h")
         self.ok("put", "--", "--key", "--value")

@@ -452,7 +452,6 @@ Status open(const leveldb::Options& options, kv::Options node, Options adapter, 
   if (Status checked = check_options(options, adapter); !checked.ok()) return checked;
   const kv::Options usual;
   if (node.value_bytes_max == usual.value_bytes_max) node.value_bytes_max = node.batch_bytes_max;
-  if (node.batch_operations_max == usual.batch_operations_max) node.batch_operations_max = 65'536;
   if (options.compression == leveldb::kNoCompression) node.compress = false;
   if (node.peer.empty()) {
     node.create_if_missing = node.create_if_missing && options.create_if_missing;

@@ -153,14 +153,21 @@ int del_prefix(const Context& context) {
   }
   std::uint64_t deleted = 0;
   std::string cursor;
-  for (;;) {
+  for (bool says_all = prefix.empty();;) {
     Target target("/v1/kv");
     target.with("prefix", prefix);
+    if (says_all) target.with("all", "true");
     if (!cursor.empty()) target.with("cursor", cursor);
     HttpRequest request{"DELETE", target.text(), {}, ""};
     add_fence(context, request);
     HttpResponse response;
-    if (int status = exchange(context, request, response)) {
+    Answer step = fetch_answer(context, request);
+    // Nodes of 0.9.0 neither know nor need the parameter.
+    if (says_all && parse_problem(step.response).reason == Problem::Reason::kUnknownParameter) {
+      says_all = false;
+      continue;
+    }
+    if (int status = accept_answer(std::move(step), response)) {
       if (deleted > 0) {
         say("it had deleted " + kv::count_text(deleted, "key") + "; the same command goes on");
       }
@@ -406,7 +413,7 @@ Setting if_revision() {
 Verb put_verb() {
   return {"put",
           "KEY VALUE|-|--file FILE",
-          "store a value: the argument after KEY, even if it looks like a flag",
+          "store a value: the argument after KEY; one that is a flag of put needs -- before it",
           "kvctl put greeting hello\n  kvctl put --if-absent config - < config.json",
           1,
           2,

@@ -192,12 +192,30 @@ void warn_of_short_flag(const Verb& verb, const std::vector<std::string>& words,
       "; kvctl " + verb.name + " --help lists the flags, and -- before it avoids this warning");
 }
 
+/// An unset variable leaves a flag empty, which must not pass for a flag that was left out. Only a
+/// prefix, a key or free text can be empty.
+std::optional<std::string> empty_flag(const Verb& verb, const Settings& settings) {
+  for (const Setting& flag : verb.settings) {
+    const bool is_bytes = flag.argument == "P" || flag.argument == "PREFIX" ||
+                          flag.argument == "KEY" || flag.argument == "TEXT";
+    if (flag.flag_only && !is_bytes && settings.given(flag.name) &&
+        settings.text(flag.name).empty())
+      return "--" + flag.name + " is empty: give it a value, or leave it out";
+  }
+  return std::nullopt;
+}
+
 int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   Settings settings(settings_of(verb));
   const std::size_t value = verb.takes_value ? value_at(settings, words) : kNone;
   if (value != kNone && !only_flags_follow(settings, words, value))
     return fail(verb.usage_status,
                 verb.name + " takes one value: put quotes around it; flags follow it");
+  // After "put KEY $VALUE --if-absent" with VALUE unset, the flag stands in the value's place.
+  if (value != kNone && !asks_for_help(words[value]) && settings.words_of_flag(words[value]) > 0)
+    return fail(
+        verb.usage_status,
+        verb.name + " needs a value, but a flag follows; if that is the value, write -- before it");
   if (auto error = settings.load(words, Settings::process_environment(), value)) {
     return fail(verb.usage_status, *error);
   }
@@ -205,6 +223,7 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
        unread_variables(process_variables(), settings.variables(), true))
     say("warning: " + unread);
   if (settings.on("help")) return print(verb_help(verb)) ? kDone : kRefused;
+  if (auto error = empty_flag(verb, settings)) return fail(verb.usage_status, *error);
   const auto& arguments = settings.positional();
   if (arguments.size() < verb.arguments_min || arguments.size() > verb.arguments_max) {
     return fail(verb.usage_status, "usage: kvctl " + verb.name + " " + verb.arguments + "; kvctl " +

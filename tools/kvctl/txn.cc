@@ -26,7 +26,14 @@ std::optional<std::string> read_txn_text(const Context& context, std::string& wh
       context.arguments.empty() || (context.arguments.size() == 1 && context.arguments[0] == "-");
   if (!from_stdin) {
     std::string text;
-    for (const std::string& line : context.arguments) text += line + "\n";
+    for (const std::string& line : context.arguments) {
+      // An unset variable in the place of a condition must not let the writes run without it.
+      if (without_blanks(line).empty()) {
+        why = "an argument is empty: give a condition or an operation, or leave it out";
+        return std::nullopt;
+      }
+      text += line + "\n";
+    }
     if (file.empty()) return text;
     why = "give the transaction as arguments or with --file, not both";
     return std::nullopt;

@@ -142,7 +142,14 @@ const StoredItem* Lookup::find(const std::string& key) {
     if (!listing_ || (passed > 1 && listing_->needs_page() && key.size() <= kListBoundBytesMax))
       listing_.emplace(
           session_, "start=" + percent_encode(key.substr(0, kListBoundBytesMax)) + rest_of_query_);
-    const StoredItem* const item = listing_->peek();
+    const StoredItem* item = nullptr;
+    try {
+      item = listing_->peek();
+    } catch (const RequestFailure& failure) {
+      if (failure.code() != "forbidden") throw;
+      // A user who may write keys without reading them can import them all the same.
+      listing_->end_as_filtered();
+    }
     filtered_ = filtered_ || listing_->is_filtered();
     if (item == nullptr || item->key > key) return nullptr;
     if (item->key == key) return item;

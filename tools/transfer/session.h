@@ -92,6 +92,7 @@ class Listing {
   [[nodiscard]] bool has_moved() const { return moved_; }
   /// Says whether rights may have kept items out of the pages so far.
   [[nodiscard]] bool is_filtered() const { return filtered_; }
+  void end_as_filtered() { ended_ = filtered_ = true; }
 
  private:
   void fetch();

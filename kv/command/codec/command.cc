@@ -381,7 +381,9 @@ std::size_t TxnBody::bytes() const {
 }
 
 Condition condition_of(const WriteOptions& options) {
-  Condition condition{options.if_absent, options.if_revision, options.require_revision_in};
+  const bool absent =
+      options.if_absent || (options.if_revision.given() && options.if_revision == 0);
+  Condition condition{absent, options.if_revision, options.require_revision_in};
   if (!options.require_revision) return condition;
   const Revision wanted = *options.require_revision;
   const bool another = condition.if_revision != 0 && condition.if_revision != wanted;

@@ -95,7 +95,7 @@ void write_branch(Out& out, const std::vector<TxnOp>& branch) {
       out.sized(op.start);
       out.sized(op.end);
     }
-    if (op.kind == TxnOp::Kind::kList) out.le(op.limit);
+    if (op.kind == TxnOp::Kind::kList) out.le(std::uint32_t{op.limit});
     if (op.kind == TxnOp::Kind::kAdd) out.le(static_cast<std::uint64_t>(op.by));
     if (op.kind == TxnOp::Kind::kPut) out.sized(op.value);
     if (op.kind != TxnOp::Kind::kPut && !timed_add) continue;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "kv/command/requests/description.h"
+#include "kv/command/util/range.h"
 
 namespace cairn::kv {
 
@@ -263,8 +264,11 @@ struct RequestTraits<LockListRequest> {
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }
   static std::chrono::milliseconds wait(const Asked& /*x*/) { return {}; }
   static PolicyCheck policy_check(const Asked& /*x*/) { return PolicyCheck::kRead; }
-  /// Needs no right, because the answer is filtered to the locks that the user may read.
-  static bool needs(const Asked& /*x*/, NeedList& /*list*/) { return true; }
+  /// The answer is filtered to the locks that the user may read.
+  static bool needs(const Asked& x, NeedList& list) {
+    const KeyRange range = range_of_prefix(x.prefix);
+    return list.add(NeedList::kRead, NeedList::kPartOfRange, range.start, range.end);
+  }
   static std::uint64_t bytes(const Asked& /*x*/) { return 0; }
   static std::uint64_t reply_bytes(const Asked::Reply& reply) {
     std::uint64_t sum = 0;

@@ -31,9 +31,10 @@ inline constexpr std::size_t kVarintBytesMax = 10;
 template <class T>
 concept Duration = std::same_as<T, std::chrono::duration<typename T::rep, typename T::period>>;
 template <class T>
-concept Number = std::integral<T> || std::is_enum_v<T> || Duration<T> || std::same_as<T, Timeout>;
+concept Number = std::integral<T> || std::is_enum_v<T> || Duration<T> || std::same_as<T, Timeout> ||
+    std::same_as<T, ListLimit>;
 template <class T>
-concept Text = std::same_as<T, std::string> || std::same_as<T, Secret>;
+concept Text = std::derived_from<T, std::string> || std::same_as<T, Secret>;
 template <class T>
 concept List = std::same_as<T, std::vector<typename T::value_type>>;
 template <class T>
@@ -51,6 +52,8 @@ template <Number T>
 constexpr auto integer_of(const T& value) {
   if constexpr (std::same_as<T, Timeout>)
     return value.over() ? std::int64_t{-1} : std::int64_t{std::chrono::milliseconds(value).count()};
+  else if constexpr (std::same_as<T, ListLimit>)
+    return std::uint32_t{value};
   else if constexpr (Duration<T>)
     return std::int64_t{value.count()};
   else if constexpr (std::is_enum_v<T> || std::same_as<T, bool>)
@@ -280,7 +283,9 @@ class Reader {
   /// Zeroes a field that was not sent, whatever default its struct gives it.
   template <class T>
   void clear(T& field) {
-    if constexpr (Number<T>) {
+    if constexpr (std::same_as<T, ListLimit>) {
+      field = 0;
+    } else if constexpr (Number<T>) {
       field = T{};
     } else if constexpr (!Optional<T> && kTypeOf<T> == kStruct) {
       const std::uint64_t next = std::exchange(tag_, 0);
@@ -293,7 +298,7 @@ class Reader {
   void read_number(T& value) {
     const auto n = integer<decltype(integer_of(value))>();
     if constexpr (std::same_as<T, Timeout>) {
-      value = std::chrono::milliseconds(n);
+      value = n == 0 ? Timeout() : Timeout(std::chrono::milliseconds(n));  // 0 stands for none
     } else if constexpr (std::is_enum_v<T>) {
       if (n > integer_of(kLastEnumerator<T>)) return unknown("enumerator", n);
       value = static_cast<T>(n);

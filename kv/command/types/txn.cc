@@ -45,7 +45,7 @@ TxnOp TxnOp::get(StringArg key) {
   return {.kind = Kind::kGet, .key = std::move(key)};
 }
 
-TxnOp TxnOp::list(StringArg prefix, std::uint32_t limit, KeyBounds bounds) {
+TxnOp TxnOp::list(StringArg prefix, ListLimit limit, KeyBounds bounds) {
   return {.kind = Kind::kList,
           .key = std::move(prefix),
           .limit = limit,

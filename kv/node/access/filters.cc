@@ -62,7 +62,7 @@ class PartedList : public std::enable_shared_from_this<PartedList> {
       part.start = parts_.back().start;
       part.end = parts_.back().end;
       if (part.delimiter.empty()) part.prefix.clear();
-      part.limit -= static_cast<std::uint32_t>(entries_of(page_));
+      part.limit = options_.limit - static_cast<std::uint32_t>(entries_of(page_));
       scan_(std::move(part), [self = shared_from_this()](Result<ScanResult> read) {
         self->part_read(std::move(read));
       });

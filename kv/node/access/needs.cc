@@ -57,6 +57,12 @@ bool list_command_needs(const Command& command, NeedList& list) {
   return false;
 }
 
+/// A scan needs some key of its range, and gets only those that the user may read.
+bool list_scan_needs(const ScanOptions& scan, NeedList& list) {
+  const KeyRange range = range_of_prefix(scan.prefix, scan.start, scan.end);
+  return list.add(NeedList::kRead, NeedList::kPartOfRange, range.start, range.end);
+}
+
 bool administers_above(const Principal& user, std::string_view prefix) {
   return user.administrator ||
          std::any_of(user.administered.begin(), user.administered.end(),
@@ -116,7 +122,8 @@ bool for_each_need(const Intent& what, const std::function<void(const Need&)>& v
       return what.command != nullptr && list_command_needs(*what.command, list);
     case Kind::kGet:
       return list.add(NeedList::kRead, NeedList::kKey, what.key);
-    case Kind::kScan:  // the scan gets only the ranges that the user may read
+    case Kind::kScan:
+      return what.scan == nullptr || list_scan_needs(*what.scan, list);
     case Kind::kView:  // each read of the view is checked when it is made
     case Kind::kInspect:
       return true;

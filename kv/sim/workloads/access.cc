@@ -170,7 +170,6 @@ class AccessWorkload final : public Workload {
       rest(actor);
       judge_refusal(span, badge, result);
       if (result && strong && !badge.ending) expect_readable(span, area, badge, result->items);
-      // A user who may read nothing gets an empty scan result, not an error.
       if (!result || result->items.empty()) return;
       reached("access-reads");
       if (strong && badge.ended && *badge.ended < span.begin)

@@ -161,11 +161,11 @@ void Clients::read(std::size_t client, const SeenPtr& seen, bool eventual) {
 void Clients::put(std::size_t client, const SeenPtr& seen, int attempts) {
   WriteOptions options;
   options.if_absent = seen->kind == Kind::kCreate;
-  options.if_revision = seen->if_revision;
+  if (seen->if_revision != 0) options.if_revision = seen->if_revision;
   // Every other client swaps by a command of level 2. No item ever has revision 1.
   if (seen->kind == Kind::kSwap && plan_.levels != Levels::kOldest && !plan_.calm &&
       client % 2 == 0)
-    options.require_revision_in = RevisionSet{{1, std::exchange(options.if_revision, 0)}};
+    options.require_revision_in = RevisionSet{{1, std::exchange(options.if_revision, {})}};
   options.idempotency_key = seen->idempotency_key;
   options.timeout = plan_.timeout;
   auto call = world_.put(clients_[client].at, seen->key, seen->value, options);

@@ -244,6 +244,10 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
         return {};
       });
     };
+    if (chance(actor.random, 500))
+      return store(actor).async_remove_prefix(
+          folder, {.timeout = plan().timeout, .stop = maybe_cancel(actor, call)},
+          ending<RemovePrefixResult>(call, then));
     store(actor).async_remove_all(folder,
                                   {.timeout = plan().timeout, .stop = maybe_cancel(actor, call)},
                                   ending<RemoveAllResult>(call, then));
@@ -257,7 +261,8 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
     options.delimiter = "/";
     options.read.timeout = plan().timeout;
     if (chance(actor.random, 300)) options.prefix += "x/";
-    options.limit = static_cast<std::uint32_t>(actor.random.between(1, 6));
+    if (chance(actor.random, 700))
+      options.limit = static_cast<std::uint32_t>(actor.random.between(1, 6));
     options.reverse = chance(actor.random, 300);
     const OpenCallPtr call = open_call(actor, "list of folders");
     const auto pages = std::make_shared<std::vector<ScanResult>>();
@@ -277,6 +282,14 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
                check_present(model, span, keys_below(options.prefix), pages->front().revision);
       });
     };
+    if (!options.limit.given()) {
+      const auto whole = [visit, then](const Span& span, const Result<ScanResult>& all) {
+        if (all) visit(*all);
+        then(span, all);
+      };
+      return store(actor).async_scan(options,
+                                     cancellable<ScanResult>(actor, call, Committed::kNo, whole));
+    }
     store(actor).async_for_each_page(options, visit,
                                      cancellable<std::uint64_t>(actor, call, Committed::kNo, then));
   }

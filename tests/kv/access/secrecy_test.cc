@@ -61,6 +61,15 @@ TEST(Secrecy, ListsAndCounts_HaveExactlyTheReadableKeys_A3) {
     }
     if (options.reverse) std::ranges::reverse(expected);
     const NodeId at = 1 + seed % 4;
+    const auto reads_a_part = [&](const Grant& g) {
+      const KeyRange asked = range_of_prefix(options.prefix, options.start, options.end);
+      return g.read && !intersection(range_of_prefix(g.prefix), asked).empty();
+    };
+    if (std::ranges::none_of(grants, reads_a_part)) {
+      EXPECT_THAT(told(story.finish(story.world.scan(at, options, ann))),
+                  refused("forbidden", "read"));
+      continue;
+    }
     EXPECT_EQ(listed(story, ann, at, options), expected);
     options.count_only = true;
     EXPECT_EQ(story.finish(story.world.scan(at, options, ann)).value().count, expected.size());

@@ -74,7 +74,7 @@ TEST_F(ContractTest, RequireRevision_OfEachWrite_AsksForTheKeyAsItWas) {
     mismatch(door.put(key, "2", {.if_absent = true, .require_revision = made}));
     EXPECT_EQ(door.get(key).value()->value, "1");
 
-    EXPECT_TRUE(door.put(key, "2", {.if_revision = 0})) << "today's field: no condition";
+    mismatch(door.put(key, "2", {.if_revision = 0}));
     const Revision now = door.get(key).value()->mod_revision;
     EXPECT_TRUE(door.remove(key, {.if_revision = now, .require_revision = now}).value().deleted);
     EXPECT_FALSE(door.remove(key, {.require_revision = 0}).value().deleted);
@@ -113,7 +113,7 @@ TEST_F(ContractTest, Timeout_OfADeadlineThatHasPassed_IsOverAtOnce) {
     }
     EXPECT_EQ(door.get(key, {.timeout = std::chrono::hours::max()}).value()->value, "1");
     EXPECT_EQ(door.get(key, {.timeout = {}}).value()->value, "1") << "not given: the usual time";
-    EXPECT_EQ(door.get(key, {.timeout = milliseconds{0}}).value()->value, "1") << "as ever";
+    EXPECT_EQ(door.get(key, {.timeout = milliseconds{0}}).error().code, Errc::kTimeout);
     EXPECT_EQ(door.get(key, {.timeout = std::chrono::duration<double>(2.5)}).value()->value, "1");
   });
 }

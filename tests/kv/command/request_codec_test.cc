@@ -101,6 +101,8 @@ struct Filler {
   static void fill(T& value) {
     if constexpr (std::same_as<T, Timeout>) {
       value = std::chrono::seconds{-1};
+    } else if constexpr (std::same_as<T, ListLimit>) {
+      value = 7;
     } else if constexpr (std::is_enum_v<T>) {
       value = kLastEnumerator<T>;
     } else if constexpr (wire_form::Number<T>) {

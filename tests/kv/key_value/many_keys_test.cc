@@ -99,7 +99,7 @@ TEST_P(Contract, GetMany_AnswersInTheOrderOfItsKeys_NowAndInThePast) {
   EXPECT_EQ(text_of(reader.get_many(keys, {.revision = past}).value()), "2-12");
   EXPECT_EQ(text_of(reader.get_many({}).value()), "");
   EXPECT_EQ(outcome_of(reader.get_many({key("a"), ""})), "key_empty");
-  const std::vector<std::string> too_many(1025, "k");
+  const std::vector<std::string> too_many(65'537, "k");
   EXPECT_EQ(outcome_of(reader.get_many(too_many)), "too_large");
   EXPECT_EQ(outcome_of(reader.get_many(too_many, {.revision = past})), "too_large");
 }

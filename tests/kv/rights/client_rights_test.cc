@@ -49,7 +49,7 @@ std::vector<CallCase> call_cases() {
       CAIRN_CALL(kWrite, remove_prefix("app/new")),
       CAIRN_CALL(kRead, get("app/key")),
       CAIRN_CALL(kRead, read("app/key", {.consistency = Consistency::kEventual})),
-      CAIRN_CALL(kUser, scan({.prefix = "app/"})),
+      CAIRN_CALL(kRead, scan({.prefix = "app/"})),
       CAIRN_CALL(kUser, for_each({.prefix = "app/"}, [](const Item&) { return true; })),
       CAIRN_CALL(kRead, txn({.otherwise = {TxnOp::get("app/key")}})),
       CAIRN_CALL(kRead | kWrite, txn({.then = {TxnOp::add("app/count", 1)}})),
@@ -64,7 +64,7 @@ std::vector<CallCase> call_cases() {
       CAIRN_CALL(kLease, lock("app/lock")),
       CAIRN_CALL(kRead, inspect_lock("app/lock")),
       CAIRN_CALL(kLease, list_leases()),
-      CAIRN_CALL(kUser, list_locks({.prefix = "app/"})),
+      CAIRN_CALL(kRead, list_locks({.prefix = "app/"})),
       CAIRN_CALL(kUser, history()),
       CAIRN_CALL(kAdmin, history({.change = HistorySettings{1min}})),
       CAIRN_CALL(kRead, usage({.prefix = "app/"})),
@@ -144,12 +144,12 @@ TEST_F(ClientRights, ListsAndLeases_LeaveOutWhatMayNotBeRead) {
   client.put("other/mine", "v").value();
   EXPECT_EQ(client.scan({}).value().items.size(), 1u);
   EXPECT_EQ(client.scan({.count_only = true}).value().count, 1u);
-  EXPECT_TRUE(client.scan({.prefix = "app/"}).value().filtered);
+  EXPECT_EQ(client.scan({.prefix = "app/"}).error().code, Errc::kForbidden);
   EXPECT_TRUE(client.scan({.count_only = true}).value().filtered);
   EXPECT_FALSE(client.scan({.prefix = "other/"}).value().filtered);
   bool filtered = false;
   const auto note = [&filtered](const ScanResult& page) { return filtered = page.filtered; };
-  EXPECT_TRUE(client.for_each_page({.prefix = "app/"}, note) && filtered);
+  EXPECT_TRUE(client.for_each_page({}, note) && filtered);
   EXPECT_TRUE(client.list_locks().value().filtered);
   const auto inspected = connect(person("leaser")).value().inspect_lease(lease);
   EXPECT_TRUE(!inspected || inspected->keys.empty());

@@ -43,8 +43,9 @@ TEST_F(StoreBatchTest, LargeBatch_IsSeenByWhateverFollowsItsAnswer) {
 TEST_F(StoreBatchTest, Batch_OfTooMany_IsRefused) {
   open();
   WriteBatch many;
-  for (int i = 0; i < 1025; ++i) many.put("k" + std::to_string(i), "v");
-  EXPECT_EQ(store().write(many).error().code, Errc::kTooLarge);
+  for (int i = 0; i < 65'536; ++i) many.put("k" + std::to_string(i), "v");
+  EXPECT_TRUE(store().write(many, {.timeout = std::chrono::minutes{1}}));
+  EXPECT_EQ(store().write(many.put("one more", "v")).error().code, Errc::kTooLarge);
 }
 
 TEST_F(StoreBatchTest, Batch_AcrossPartitions_HasOneRevision) {

@@ -90,8 +90,8 @@ TEST_P(StoreScanTest, Limits_OutOfRange_AreRefused) {
   EXPECT_EQ(store().scan(range).error().code, Errc::kBadRequest);
 }
 
-TEST_P(StoreScanTest, RemovePrefix_Empty_MeansEveryKey) {
-  const auto gone = store().remove_prefix("");
+TEST_P(StoreScanTest, RemoveAll_OfAllKeys_LeavesNone) {
+  const auto gone = store().remove_all("", {.all_keys = true});
   ASSERT_TRUE(gone) << gone.error().message();
   EXPECT_EQ(gone->deleted, 42u);
   EXPECT_TRUE(keys({}).empty());

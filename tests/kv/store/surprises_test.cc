@@ -307,7 +307,7 @@ TEST(MemoryStorage, ThatIsHalfFull_RefusesWritesUntilKeysAreDeleted) {
   EXPECT_GT(puts, 83);
   EXPECT_LT(puts, 100);
   EXPECT_TRUE(store.get("0").value());
-  EXPECT_TRUE(store.remove_prefix(""));
+  EXPECT_TRUE(store.remove_all("", {.all_keys = true}));
   EXPECT_TRUE(eventually(store, [&] { return store.put("k", "v").has_value(); }));
 }
 

@@ -22,7 +22,8 @@ Routes routes_over(std::uint32_t partitions) {
 }
 
 std::string verdict_on(const Txn& txn, std::uint32_t partitions = 1) {
-  const auto refusal = check_txn(TxnMembers(txn), Options(), routes_over(partitions));
+  const auto refusal =
+      check_txn(TxnMembers(txn), Options{.batch_operations_max = 1024}, routes_over(partitions));
   return refusal ? describe(Result<TxnResult>(*refusal)) : "passes";
 }
 

@@ -313,10 +313,12 @@ class Access(unittest.TestCase):
                 self.assertCountEqual([lease["id"] for lease in listed], leases[::2])
                 self.assertLessEqual({str(int.from_bytes(cursor, "big")) for cursor in cursors},
                                      set(leases[::2]))
-            for prefix, names in (("", own), ("c/", []), ("d/", ["d/1"])):
+            for prefix, names in (("", own), ("d/", ["d/1"])):
                 ran = tools.run(ann, "locks", prefix, "--output", "raw")
                 self.assertEqual((ran.returncode, ran.stdout.split()), (0, names))
                 self.assertEqual("rights have filtered" in ran.stderr, prefix != "d/")
+            for target in ("locks?prefix=c/", "kv?prefix=c/", "kv?prefix=c/&count_only"):
+                self.assertEqual(node.ask("GET", "/v1/" + target, headers=bearing(ann)).status, 403)
 
     def test_a_lease_from_before_init_has_no_granter_and_that_is_said(self):
         with Cluster(size=1) as cluster:

@@ -94,6 +94,26 @@ class Present(unittest.TestCase):
             self.assertEqual([item["key"] for item in listed], KEYS[3:])
             self.assertEqual(node.ask("GET", "/v1/kv?prefix=log/&end=3").status, 400)
 
+    def test_an_unset_variable_does_not_widen_a_write(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            node.write("a", b"kept")
+            for query in ("prefix=", "prefix=&end=b", "prefix=&all=", "prefix=a&start="):
+                self.assertEqual(node.ask("DELETE", "/v1/kv?" + query).status, 400, query)
+            delete = [{"delete": "a"}]
+            for txn in ({"else": [{"delete_prefix": ""}]},
+                        {"if": [{"key": "a", "exists": True, "version": None}], "then": delete},
+                        {"if": [{"key": "a", "version": {"gt": 0, "le": None}}], "then": delete}):
+                self.assertEqual(node.ask("POST", "/v1/txn", json.dumps(txn)).status, 400, txn)
+            for words in (("txn", "", "delete a"), ("txn", "delete_prefix ''"),
+                          ("put", "a", "--if-absent"), ("del", "a", "--fence", "")):
+                self.assertNotEqual(cluster.kvctl(*words)[0], 0, words)
+            self.assertEqual(node.ask("GET", "/v1/kv/a").json()["value"], "kept")
+            for words in (("txn", "delete_prefix '' all"), ("del", "--prefix", "", "--all")):
+                node.ask("PUT", "/v1/kv/a", b"v")
+                self.assertEqual(cluster.kvctl(*words)[0], 0, words)
+                self.assertEqual(node.ask("GET", "/v1/kv/a").status, 404)
+
 
 class NativeNode(MixedNode):
     def __init__(self, *arguments):

@@ -199,7 +199,7 @@ class Restore(WithFolder):
                 self.call(node, "PUT", "kv/" + path, "then")
             then, at = self.call(node, "GET", "kv?prefix=q/")["items"], moment()
             self.call(node, "DELETE", f"leases/{ended}")
-            self.call(node, "DELETE", "kv?prefix=")
+            self.call(node, "DELETE", "kv?prefix=&all=true")
             self.call(node, "PUT", "kv/later", "v", **once)
             self.call(node, "POST", "txn",
                       {"then": [{"put": f"q/{i}", "value": "bad"} for i in range(6, 11)]})

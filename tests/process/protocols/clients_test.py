@@ -39,7 +39,7 @@ class Clients(unittest.TestCase):
         cls.url = f"http://localhost:{cls.node.http_port}"
 
     def setUp(self):
-        self.node.ask("DELETE", "/v1/kv?prefix=")
+        self.node.ask("DELETE", "/v1/kv?prefix=&all=true")
         self.key = self.url + "/v1/kv/my%20app/k"
         self.file = os.path.join(self.cluster.dir, "sent")
         with open(self.file, "wb") as file:

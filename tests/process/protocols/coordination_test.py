@@ -128,10 +128,10 @@ class Contract:
         self.refused(400, "bad_request", "POST", "/v1/txn", {"if": [{}], "then": [first]},
                      naming="if[0]")
         self.refused(400, "bad_request", "POST", "/v1/txn", '{"else":[],"else":[]}', naming="else")
-        puts = [{"put": f"@{i}", "value": ""} for i in range(1025)]
+        puts = [{"put": f"@{i}", "value": ""} for i in range(65537)]
         self.refused(413, "too_large", "POST", "/v1/txn", {"then": puts}, naming="then")
         self.assertEqual(self.values(), before)
-        self.assertEqual(len(self.ok("POST", "/v1/txn", {"then": puts[1:]})["results"]), 1024)
+        self.assertEqual(len(self.ok("POST", "/v1/txn", {"then": puts[:1025]})["results"]), 1025)
 
     def test_LargeTxn_MayFillABatch(self):
         puts = [{"put": f"@{i}", "value": "v" * 10**6} for i in range(9)]

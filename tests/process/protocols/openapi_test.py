@@ -73,7 +73,8 @@ class Served(unittest.TestCase):
                        "quotas", "ring/a"):
             call("GET", "/v1/" + target)
         call("PUT", f"/v1/leases/{lease}")
-        for target in ("kv/a?prev", "kv?prefix=", f"leases/{lease}", f"locks/job?token={token}",
+        for target in ("kv/a?prev", "kv?prefix=&all=true",
+                       f"leases/{lease}", f"locks/job?token={token}",
                        "quotas?prefix=q/"):
             call("DELETE", "/v1/" + target)
 

@@ -25,7 +25,7 @@ constexpr const char* kConditionForms =
 constexpr const char* kOperationForms =
     "a line is \"if ...\", \"else\", \"put KEY VALUE [ttl TIME | lease ID]\", \"delete KEY\", "
     "\"get KEY\", \"list PREFIX [LIMIT]\", \"add KEY NUMBER [ttl TIME] [keep_ttl]\" or "
-    "\"delete_prefix PREFIX\"; put quotes around words with blanks";
+    "\"delete_prefix PREFIX\" ('' all for all keys); put quotes around words with blanks";
 constexpr std::string_view kWordBlanks = " \t";
 
 std::string keyword_of(std::string word) {
@@ -211,6 +211,11 @@ Complaint read_operation(const Words& words, boost::json::object& operation) {
     const auto limit = parse_number(words[2]);
     if (!limit) return "the limit of a list is a whole number";
     operation["limit"] = *limit;
+    return {};
+  }
+  if (verb == "delete_prefix" && words.size() == 3 && words[1].empty() &&
+      keyword_of(words[2]) == "all") {
+    operation["all"] = true;
     return {};
   }
   const bool known = verb == "get" || verb == "delete" || verb == "list" || verb == "delete_prefix";

@@ -28,7 +28,7 @@ enum class Errc {
   kKeyEmpty,
   kKeyTooLarge,          // over Options::key_bytes_max
   kTooLarge,             // value or batch over its limit
-  kCrossPartition,       // below feature level 5, the keys need a common {tag}
+  kCrossPartition,       // the request needs a single partition, or keys with a common {tag}
   kRevisionMismatch,     // the condition does not hold; Error::revision is the current one
   kIdempotencyMismatch,  // this idempotency key was used with another request
   // Try again, now or after Error::retry_after_ms.

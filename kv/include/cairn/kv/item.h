@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -9,6 +10,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "cairn/kv/error.h"
@@ -31,6 +33,41 @@ using LeaseId = std::uint64_t;
 
 template <class T>
 using Callback = std::function<void(Result<T>)>;
+
+/// An option that tells a given number from none. It reads as `kUsual` while none is given.
+template <class Number, Number kUsual>
+class OptionalNumber {
+ public:
+  constexpr OptionalNumber() = default;
+  constexpr OptionalNumber(Number number) : number_(number), given_(true) {}  // NOLINT: converts
+  constexpr operator Number() const { return number_; }                       // NOLINT: converts
+  [[nodiscard]] constexpr bool given() const { return given_; }
+
+ private:
+  Number number_ = kUsual;
+  bool given_ = false;
+};
+
+/// An option that tells a given empty string from none.
+class OptionalString : public std::string {
+ public:
+  OptionalString() = default;
+  template <std::convertible_to<std::string> Text>
+  OptionalString(Text text) : given_(true) {  // NOLINT: converts
+    std::string converted = std::move(text);
+    swap(converted);
+  }
+  OptionalString(std::string_view text) : std::string(text), given_(true) {}  // NOLINT: converts
+  [[nodiscard]] bool given() const { return given_ || !empty(); }
+
+ private:
+  bool given_ = false;
+};
+
+/// The items of one page, 1 .. 10,000. A list without a limit and a cursor has all its items, up to
+/// 10,000 and 8 MiB, or fails with kTooLarge. With only a cursor, even an empty one, a page has
+/// 100.
+using ListLimit = OptionalNumber<std::uint32_t, 100>;
 
 struct Item {
   std::string key{};
@@ -82,15 +119,15 @@ struct Fence {
 };
 
 /// How long a call may wait for its answer: any duration, up to 24 h, rounded up to milliseconds.
-/// `deadline - now` may be passed directly: a negative duration fails the call at once with
-/// kTimeout, and nothing is done. 0, the default, means Options::timeout.
+/// `deadline - now` may be passed directly: 0 or less fails the call at once with kTimeout, and
+/// nothing is done. Without a timeout, as in `{}`, Options::timeout applies.
 class Timeout {
  public:
   constexpr Timeout() = default;
   template <class Rep, class Period>
   constexpr Timeout(std::chrono::duration<Rep, Period> left) {    // NOLINT: converts
     const std::chrono::duration<double, std::milli> wide = left;  // cannot overflow
-    over_ = !(wide.count() >= 0);                                 // also true for NaN
+    over_ = !(wide.count() > 0);                                  // also true for NaN
     if (!over_) time_ = wide < kMost ? std::chrono::ceil<std::chrono::milliseconds>(left) : kMost;
   }
   /// Says whether the deadline had already passed when this timeout was made.
@@ -141,26 +178,25 @@ struct RevisionSet {
 inline constexpr std::size_t kIdempotencyKeyBytesMax = 256;
 
 /// Conditions are checked when the write is applied. Unless all hold, the write fails with
-/// kRevisionMismatch and nothing is written. In a batch they apply to the first key only;
-/// WriteBatch::require() sets a condition on any key.
+/// kRevisionMismatch and nothing is written. A batch of several keys refuses them (kBadRequest),
+/// and takes its conditions by WriteBatch::require().
 struct WriteOptions {
   /// Write only if the key does not exist.
   bool if_absent = false;
-  /// Write only if the key has this mod revision. 0 sets no condition, so use `require_revision` if
-  /// the key may be absent.
-  Revision if_revision = 0;
+  /// Write only if the key has this mod revision, where 0 means that the key does not exist.
+  /// Error::revision has the same form. Use it for a read-modify-write, and retry if another writer
+  /// was faster:
+  ///
+  ///   auto item = store.get("n").value();
+  ///   auto put = store.put("n", next(item), {.if_revision = item ? item->mod_revision : 0});
+  OptionalNumber<Revision, 0> if_revision{};
   /// Return the item as it was before. A batch refuses this option.
   bool return_previous = false;
   /// A retry with the same key within Options::idempotency_window gets the first answer. At most
   /// 256 bytes. Empty: none.
   std::string idempotency_key{};
   Timeout timeout{};
-  /// Write only if the key has this mod revision, where 0 means that the key does not exist.
-  /// Error::revision has the same form. Use it for a read-modify-write, and retry if another writer
-  /// was faster:
-  ///
-  ///   auto item = store.get("n").value();
-  ///   auto put = store.put("n", next(item), {.require_revision = item ? item->mod_revision : 0});
+  /// The same as `if_revision`.
   std::optional<Revision> require_revision{};
   /// Write only if the key's mod revision is in this set.
   std::optional<RevisionSet> require_revision_in{};
@@ -248,11 +284,11 @@ struct ScanOptions {
   std::string prefix{};
   std::string start{};
   std::string end{};
-  std::uint32_t limit = 100;  // 1 .. 10,000
+  ListLimit limit{};
   bool reverse = false;
   bool keys_only = false;
   bool count_only = false;  // only count the keys of the whole range, ignoring `limit`
-  std::string cursor{};     // from ScanResult::next; same range, direction and revision
+  OptionalString cursor{};  // from ScanResult::next; same range, direction and revision
   ReadOptions read{};
   /// Lets for_each() continue on a newer snapshot instead of failing with kCompacted. scan() and
   /// for_each_page() always do so, since each page reports its revision.
@@ -284,10 +320,11 @@ struct KeyBounds {
   std::string end{};
 };
 
+/// With a limit or a cursor, even an empty one, the call makes one step. Otherwise it makes all.
 struct RemovePrefixOptions {
-  std::uint32_t limit = 1000;  // keys deleted in this step, 1 .. 10,000
-  std::string cursor{};        // RemovePrefixResult::next of the previous call
-  Timeout timeout{};
+  OptionalNumber<std::uint32_t, 1000> limit{};  // keys deleted in this step, 1 .. 10,000
+  OptionalString cursor{};                      // RemovePrefixResult::next of the previous call
+  Timeout timeout{};                            // of each step
   /// As in WriteOptions, kept by each partition: see RemovePrefixResult::replayed.
   std::string idempotency_key{};
   /// Return a breakdown of the last step's latency in the result's `timing`.
@@ -295,12 +332,13 @@ struct RemovePrefixOptions {
   /// A fencing token. Each step is refused if its partition has seen a newer token of the lock.
   std::optional<Fence> fence{};
   Revision min_revision = 0;  // as in WriteOptions
-  /// Narrow the prefix to a range, as in KeyBounds. Pass both again with each `cursor`.
-  std::string start{};
-  std::string end{};
+  /// As in RemoveAllOptions. Pass both again with each `cursor`.
+  OptionalString start{};
+  OptionalString end{};
+  std::stop_token stop{};  // as in RemoveAllOptions
 };
 
-/// A part of a prefix delete: one atomic step in each partition that was reached.
+/// What a prefix delete has done. Each of its steps is atomic in each partition that it reaches.
 struct RemovePrefixResult {
   std::uint64_t deleted = 0;
   Revision revision = 0;
@@ -312,9 +350,10 @@ struct RemovePrefixResult {
 };
 
 struct RemoveAllOptions {
-  /// Narrow the prefix to a range, as in KeyBounds.
-  std::string start{};
-  std::string end{};
+  /// Narrow the prefix to a range, as in KeyBounds. A bound that is given must not be empty
+  /// (kBadRequest), so that an unset variable cannot widen the delete.
+  OptionalString start{};
+  OptionalString end{};
   /// Allows an empty prefix without bounds, which deletes every key.
   bool all_keys = false;
   /// The timeout of each step. The whole call takes as long as its keys need.

@@ -142,7 +142,7 @@ struct Options {
   std::size_t key_bytes_max = 4096;
   std::size_t value_bytes_max = 1u << 20;
   std::size_t batch_bytes_max = 8u << 20;
-  std::size_t batch_operations_max = 1024;
+  std::size_t batch_operations_max = 65'536;
   /// How long a call waits for its answer unless it says otherwise.
   std::chrono::milliseconds timeout{5000};
   /// How long an answer is kept for a retry with the same idempotency key, by log time, and how

@@ -142,8 +142,8 @@ class Store : public KeyValue {
   /// As this node knows it: of a partition without a replica here, who leads it and little more.
   [[nodiscard]] ClusterView cluster() const;
   /// The same with what the partitions' leaders say of them. If a leader does not answer in time
-  /// (0: one second), this node's own view of its partition is used.
-  void async_cluster(std::chrono::milliseconds timeout, Callback<ClusterView> done) const;
+  /// (by default one second), this node's own view of its partition is used.
+  void async_cluster(Timeout timeout, Callback<ClusterView> done) const;
   [[nodiscard]] RingView ring(StringViewArg key) const;
   [[nodiscard]] std::vector<Sample> metrics() const;
   /// This node's health, disk, clock and work under way. `kvctl status` shows all nodes'.

@@ -23,6 +23,7 @@
 
 #include <chrono>
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -53,6 +54,15 @@ concept Whole =
 template <class T>
 concept Arithmetic = Whole<T> || std::floating_point<Promoted<T>>;
 
+/// Says whether a function may report a failure by returning this type.
+template <class T>
+inline constexpr bool kTellsFailure =
+    std::same_as<T, bool> || std::same_as<T, Error> || std::same_as<T, Errc>;
+template <class T>
+inline constexpr bool kTellsFailure<Result<T>> = true;
+template <class T>
+inline constexpr bool kTellsFailure<std::optional<T>> = kTellsFailure<T>;
+
 }  // namespace detail
 
 /// When a key that a transaction writes expires, as in WriteOptions. By default it never does.
@@ -76,7 +86,7 @@ class Transaction {
   /// Returns the item, if the key exists. An item that this run wrote has only its key, value and
   /// lease.
   [[nodiscard]] std::optional<Item> get(StringViewArg key);
-  /// Returns the items of up to 1,024 keys, in the order of `keys`, for the cost of one round trip.
+  /// Returns the items of several keys, in the order of `keys`, for the cost of one round trip.
   /// Later calls of get() and number() for these keys cost none.
   [[nodiscard]] std::vector<std::optional<Item>> get_many(const std::vector<std::string>& keys);
   /// Returns the value as a decimal 64-bit number, or 0 if the key does not exist. Any other value
@@ -144,9 +154,21 @@ class Transaction {
   Run& run_;
 };
 
-/// A transaction's body. Any value that it returns is ignored, also an error. It may run several
-/// times, so it should have no other side effects.
-using TransactFunction = std::function<void(Transaction&)>;
+/// The body of KeyValue::transact(). It may run several times, so it should have no other side
+/// effects. A function that returns a Result, an Error or a bool belongs to try_transact().
+class TransactFunction : public std::function<void(Transaction&)> {
+ public:
+  TransactFunction() = default;
+  TransactFunction(std::nullptr_t) {}  // NOLINT: converts
+  template <std::invocable<Transaction&> Function>
+  TransactFunction(Function body)  // NOLINT: converts
+      : std::function<void(Transaction&)>(std::move(body)) {
+    static_assert(
+        !detail::kTellsFailure<std::remove_cvref_t<std::invoke_result_t<Function&, Transaction&>>>,
+        "transact would commit even if this function reports a failure: return a Result to "
+        "try_transact, or call abort() and return nothing");
+  }
+};
 
 struct TransactOptions {
   /// A repeat of the call with the same key writes nothing and gets the first result, whatever its

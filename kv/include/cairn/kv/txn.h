@@ -95,7 +95,7 @@ struct TxnOp {
   std::string key{};                 // the key or the prefix
   std::string value{};               // kPut
   std::int64_t by = 0;               // kAdd
-  std::uint32_t limit = 100;         // kList, 1 .. 10,000
+  ListLimit limit{};                 // kList
   bool return_previous = false;      // kPut and kRemove
   LeaseId lease = 0;                 // kPut and kAdd, as in WriteOptions
   std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
@@ -111,9 +111,9 @@ struct TxnOp {
   [[nodiscard]] static TxnOp remove(StringArg key);
   /// Reads the key.
   [[nodiscard]] static TxnOp get(StringArg key);
-  /// Reads the first keys with this prefix.
-  [[nodiscard]] static TxnOp list(StringArg prefix, std::uint32_t limit = 100,
-                                  KeyBounds bounds = {});
+  /// Reads the keys with this prefix: the first `limit`, or else all (kTooLarge if they are too
+  /// many). A transaction that writes must give a limit (kBadRequest).
+  [[nodiscard]] static TxnOp list(StringArg prefix, ListLimit limit = {}, KeyBounds bounds = {});
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
   /// kNotANumber or kOutOfRange. Like a put without a ttl, it makes the key permanent.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
@@ -131,7 +131,7 @@ struct TxnOp {
   static TxnOp add(StringArg key, Fraction by) = delete;
   template <std::floating_point Fraction>
   static TxnOp add(StringArg key, Fraction by, std::chrono::milliseconds ttl) = delete;
-  /// Deletes all keys with this prefix.
+  /// Deletes all keys with this prefix, which must not be empty (kBadRequest).
   [[nodiscard]] static TxnOp remove_prefix(StringArg prefix);
 
   /// Returns this add with `keep_ttl`. `TxnOp::add("hits", 1, 60s).keeping_ttl()` counts within a

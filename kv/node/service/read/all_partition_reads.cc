@@ -189,11 +189,11 @@ void AllPartitionReads::gather(const Asked& asked, std::size_t entry_bytes_max, 
   using Page = typename Asked::Reply;
   const Micros deadline = ticker_.deadline_of(asked.timeout);
   const auto read = [=, this](Callback<Page> answer) {
-    ask_all(
-        asked, deadline,
-        [merge, limit = asked.limit, answer = std::move(answer)](Result<std::vector<Page>> parts) {
-          parts ? answer(merge(std::move(*parts), limit)) : answer(parts.error());
-        });
+    ask_all(asked, deadline,
+            [merge, limit = std::uint32_t{asked.limit},
+             answer = std::move(answer)](Result<std::vector<Page>> parts) {
+              parts ? answer(merge(std::move(*parts), limit)) : answer(parts.error());
+            });
   };
   const std::size_t part_bytes = std::min(asked.limit * entry_bytes_max, kPartBytesMax);
   reads_.budget(Reads::Large::kGathered)

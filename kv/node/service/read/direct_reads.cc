@@ -494,7 +494,7 @@ const Item* DirectReads::Walk::next() {
 }
 
 std::string DirectReads::Walk::cursor() const {
-  return item_.key.empty() ? options_.cursor : encode_cursor({0, item_.key});
+  return item_.key.empty() ? std::string(options_.cursor) : encode_cursor({0, item_.key});
 }
 
 }  // namespace cairn::kv

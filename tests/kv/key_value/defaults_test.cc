@@ -1,0 +1,106 @@
+// What a call does with an option that was left out, or that an unset variable left 0 or empty.
+#include <string>
+
+#include "tests/kv/key_value/contract.h"
+
+namespace cairn::kv {
+namespace {
+
+using namespace std::chrono_literals;
+
+Store store_with_keys(int keys, std::size_t value_bytes = 1) {
+  Store store = Store::open({.partitions = 4, .timeout = 60s, .storage = Storage::kMemory}).value();
+  for (int i = 0; i < keys;) {
+    WriteBatch batch;
+    for (int j = 0; j < 50 && i < keys; ++j)
+      batch.put("k/" + std::to_string(i++), std::string(value_bytes, 'v'));
+    store.write(batch).value();
+  }
+  return store;
+}
+
+std::uint64_t keys_in(const Store& store) {
+  return store.scan({.count_only = true}).value().count;
+}
+
+TEST(Defaults, AnEmptyPrefixOrBound_DeletesNothing) {
+  Store store = store_with_keys(3);
+  const std::string unset;
+  EXPECT_EQ(outcome_of(store.remove_prefix(unset)), "bad_request");
+  EXPECT_EQ(outcome_of(store.remove_prefix(unset, {.limit = 5})), "bad_request");
+  EXPECT_EQ(outcome_of(store.remove_prefix("k/", {.start = unset})), "bad_request");
+  EXPECT_EQ(outcome_of(store.remove_all("k/", {.end = unset})), "bad_request");
+  EXPECT_EQ(outcome_of(store.txn({.then = {TxnOp::remove_prefix(unset)}})), "bad_request");
+  EXPECT_EQ(outcome_of(store.txn({.otherwise = {TxnOp::remove_prefix(unset)}})), "bad_request");
+  EXPECT_EQ(keys_in(store), 3u);
+}
+
+TEST(Defaults, RemovePrefix_DeletesAll_AndItsRepeatNothingMore) {
+  Store store = store_with_keys(3500);
+  EXPECT_EQ(store.remove_prefix("k/", {.cursor = ""}).value().deleted, 1000u);
+  EXPECT_EQ(store.remove_prefix("k/", {.idempotency_key = "once"}).value().deleted, 2500u);
+  store.put("k/999", "later").value();
+  const RemovePrefixResult again = store.remove_prefix("k/", {.idempotency_key = "once"}).value();
+  EXPECT_TRUE(again.replayed && !again.next);
+  EXPECT_EQ(keys_in(store), 1u);
+}
+
+TEST(Defaults, AListWithoutALimit_HasAllItems_OrFails) {
+  Store store = store_with_keys(10'000);
+  const Txn list{.then = {TxnOp::list("k/")}};
+  EXPECT_EQ(store.scan({.prefix = "k/"}).value().items.size(), 10'000u);
+  EXPECT_EQ(store.snapshot().value().scan({}).value().items.size(), 10'000u);
+  EXPECT_EQ(store.txn(list).value().results.at(0).items.size(), 10'000u);
+  EXPECT_EQ(store.scan({.cursor = ""}).value().items.size(), 100u);
+  EXPECT_EQ(outcome_of(store.txn({.then = {TxnOp::list("j")}, .otherwise = {TxnOp::remove("a")}})),
+            "bad_request");
+
+  store.put("k/more", "v").value();
+  EXPECT_EQ(outcome_of(store.scan({.prefix = "k/"})), "too_large");
+  EXPECT_EQ(outcome_of(store.snapshot().value().scan({})), "too_large");
+  EXPECT_EQ(outcome_of(store.txn(list)), "too_large");
+  EXPECT_EQ(store.for_each_page({}, [](const ScanResult&) { return true; }).value(), 101u);
+}
+
+TEST(Defaults, AScanWithoutALimit_EndsAtEightMiB) {
+  Store store = store_with_keys(80, 100'000);
+  EXPECT_EQ(store.scan({}).value().items.size(), 80u);
+  store.put("large", std::string(1u << 20, 'v')).value();
+  EXPECT_EQ(outcome_of(store.scan({})), "too_large");
+}
+
+TEST(Defaults, LeasesAndLocks_AreAllListed) {
+  Store store = store_with_keys(0);
+  for (int i = 0; i < 150; ++i) {
+    store.grant_lease(10min).value();
+    store.ask(LockRequest{LockRequest::Action::kAcquire, std::to_string(i), "", 10min}).value();
+  }
+  EXPECT_EQ(store.list_leases().value().leases.size(), 150u);
+  EXPECT_EQ(store.list_locks().value().locks.size(), 150u);
+  EXPECT_EQ(store.list_locks({.cursor = ""}).value().locks.size(), 100u);
+}
+
+TEST_P(Contract, Conditions_HoldOrAreRefused) {
+  EXPECT_TRUE(kv().put(key("a"), "theirs", {.if_revision = 0}));
+  EXPECT_EQ(outcome_of(kv().put(key("a"), "mine", {.if_revision = 0})), "revision_mismatch");
+  EXPECT_EQ(outcome_of(kv().remove(key("a"), {.if_revision = 0})), "revision_mismatch");
+  const WriteBatch both = WriteBatch().put(key("b"), "mine").put(key("a"), "mine");
+  EXPECT_EQ(outcome_of(kv().write(both, {.if_absent = true})), "bad_request");
+  EXPECT_EQ(outcome_of(kv().put(key("a"), "mine", {.timeout = 0ms})), "timeout");
+  EXPECT_EQ(kv().get(key("a")).value().value().value, "theirs");
+}
+
+TEST(Defaults, ASlowTransaction_IsToldOfItsFunction) {
+  Store store = store_with_keys(0);
+  const auto slow = [&store](Transaction& t) {
+    store.sleep(30ms).value();
+    t.put("k", "v");
+  };
+  const Error error = store.transact(slow, {.timeout = 20ms}).error();
+  EXPECT_EQ(error.code, Errc::kTimeout);
+  EXPECT_NE(error.detail.find("20 ms was used up; attempt 1 of its function"), std::string::npos)
+      << error.detail;
+}
+
+}  // namespace
+}  // namespace cairn::kv
