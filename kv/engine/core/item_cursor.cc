@@ -53,7 +53,9 @@ ItemCursor::Step ItemCursor::next(PackedItems::View& item) {
   if (made_here_.elsewhere()) return Step::kGivenUp;
   const std::lock_guard lock(held_->mutex);
   try {
-    return held_->cursor ? step(held_->cursor, item) : Step::kGivenUp;
+    const Step taken = held_->cursor ? step(held_->cursor, item) : Step::kGivenUp;
+    if (held_->is_unwanted) held_->cursor.reset();
+    return taken;
   } catch (...) {
     held_->cursor.reset();  // It may have moved, so a second attempt would skip an item.
     throw;

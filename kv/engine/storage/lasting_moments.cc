@@ -76,6 +76,16 @@ void HeldCursor::destroy() {
   cursor.reset();
 }
 
+void HeldCursor::destroy_soon() {
+  is_unwanted = true;
+  const std::unique_lock lock(mutex, std::try_to_lock);
+  if (lock.owns_lock()) cursor.reset();
+}
+
+LastingMoment::~LastingMoment() {
+  for (const auto& held : held_) held->destroy();
+}
+
 Moment LastingMoment::get() const {
   const std::lock_guard lock(mutex_);
   return frozen_;
@@ -105,9 +115,9 @@ std::shared_ptr<HeldCursor> LastingMoment::hold(std::shared_ptr<Cursor> cursor) 
 void LastingMoment::drop_cursors() const {
   std::unique_lock lock(mutex_);
   const ParkedCursor parked = std::exchange(parked_, {});
-  const std::vector<std::shared_ptr<HeldCursor>> all = std::exchange(held_, {});
+  const std::vector<std::shared_ptr<HeldCursor>> all = held_;
   lock.unlock();
-  for (const auto& held : all) held->destroy();
+  for (const auto& held : all) held->destroy_soon();
 }
 
 void LastingMoment::park(ParkedCursor parked) const {

@@ -6,6 +6,7 @@
 
 #include <leveldb/db.h>
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -33,7 +34,10 @@ struct ParkedCursor {
 struct HeldCursor {
   explicit HeldCursor(std::shared_ptr<Cursor> opened) : cursor(std::move(opened)) {}
   void destroy();
+  /// Destroys the cursor, or leaves that to the reader if it is taking a step.
+  void destroy_soon();
 
+  std::atomic<bool> is_unwanted = false;
   port::RecursiveMutex mutex;
   std::shared_ptr<Cursor> cursor CAIRN_GUARDED_BY(mutex);
 };
@@ -44,7 +48,8 @@ class LastingMoment {
   using Frozen = std::shared_ptr<const FrozenDatabase>;
 
   explicit LastingMoment(Frozen frozen) : frozen_(std::move(frozen)) {}
-  ~LastingMoment() { drop_cursors(); }
+  /// Waits for readers that are taking a step, since the database may be closed next.
+  ~LastingMoment();
   LastingMoment(const LastingMoment&) = delete;
   LastingMoment& operator=(const LastingMoment&) = delete;
 
@@ -56,10 +61,11 @@ class LastingMoment {
   /// and table files.
   void park(ParkedCursor parked) const;
   [[nodiscard]] ParkedCursor take_parked() const;
-  /// Lets a reader keep `cursor` until drop_cursors(), which replace() and the destructor call.
+  /// Lets a reader keep `cursor` until drop_cursors(), which replace() calls, or the destructor.
   /// Returns null after replace(), since no later flush would make it release its table files.
   [[nodiscard]] std::shared_ptr<HeldCursor> hold(std::shared_ptr<Cursor> cursor) const;
-  /// Destroys the parked cursor and the held ones. It waits for readers that are taking a step.
+  /// Destroys the parked cursor and the held ones. It waits for no reader, so that none can
+  /// hold up a flush.
   void drop_cursors() const;
 
  private:

@@ -1,11 +1,13 @@
 // The cursor of an iterator shows what a scan would, or gives up.
 #include "kv/engine/core/item_cursor.h"
 
+#include <future>
 #include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "kv/engine/storage/lasting_moments.h"
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {
@@ -103,6 +105,15 @@ TEST_F(ItemCursorTest, LongWalk_StopsFillingAFullCache_AndMissesNoItem) {
   seen.clear();
   EXPECT_EQ(read_all(*view->cursor(kGroup, {.end = name(kKeys / 4)})), Step::kEnd);
   EXPECT_GT(engine_->metrics().page_hits, before);
+}
+
+TEST(HeldCursor, AReaderThatIsStuckInAStep_DoesNotHoldUpTheFlush) {
+  LastingMoment snapshot(nullptr);
+  const std::shared_ptr<HeldCursor> held = snapshot.hold(nullptr);
+  std::future<void> flush;
+  const std::lock_guard step(held->mutex);
+  flush = std::async(std::launch::async, [&] { snapshot.replace(nullptr); });
+  EXPECT_EQ(flush.wait_for(std::chrono::seconds{10}), std::future_status::ready);
 }
 
 }  // namespace
