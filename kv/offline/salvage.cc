@@ -109,16 +109,21 @@ class Salvager {
     return {};
   }
 
+  void note_damage(std::string lack) {
+    out_.lacks.push_back(std::move(lack));
+    out_.is_damaged = true;
+  }
+
   void open_log() {
     const auto names = disk_.list(node_.dir + "/wal");
     has_segments_ = names && std::ranges::any_of(*names, [](const std::string& name) {
                       return wal::parse_segment_name(name).has_value();
                     });
     if (!has_segments_)
-      out_.lacks.emplace_back(
+      note_damage(
           "there is no log that can be read, so any writes since the last flush are missing");
     else if (const Result<void> opened = node_.open_log(node_.owner.cluster); !opened)
-      out_.lacks.push_back(
+      note_damage(
           "the log is damaged (" + opened.error().detail +
           "): it is read past the damage, but the last writes of a partition may be missing");
   }
@@ -127,8 +132,7 @@ class Salvager {
   Result<void> open_engine() {
     Result<void> opened = node_.open_engine(node_.owner.cluster, node_.dir + "/engine");
     if (opened || !has_segments_ || opened.error().code == Errc::kNewerFormat) return opened;
-    out_.lacks.push_back("the database cannot be opened, so only the log is read: " +
-                         opened.error().detail);
+    note_damage("the database cannot be opened, so only the log is read: " + opened.error().detail);
     return node_.open_engine(node_.owner.cluster, node_.dir + "/no-engine");
   }
 
@@ -146,7 +150,7 @@ class Salvager {
           node_.log->term_at(log.group, state.applied) != state.applied_term)
         continue;
       if (!node_.apply_log(log.group, state.applied, log.last_index) && log.group != kMetadataGroup)
-        out_.lacks.push_back("the end of the log of " + name_of(log.group) + " cannot be applied");
+        note_damage("the end of the log of " + name_of(log.group) + " cannot be applied");
     }
     if (whole.size() < node_.log->recovered().size()) apply_remains(whole);
   }
@@ -169,9 +173,9 @@ class Salvager {
     };
     for (const auto& [group, missing] : wal::salvage_log(disk_, node_.dir + "/wal", wanted))
       if (group != kMetadataGroup && !whole.contains(group))
-        out_.lacks.push_back(
-            "the log of " + name_of(group) + " has a gap, so the writes of its entries " +
-            std::to_string(missing.first) + " to " + std::to_string(missing.last) + " are missing");
+        note_damage("the log of " + name_of(group) + " has a gap, so the writes of its entries " +
+                    std::to_string(missing.first) + " to " + std::to_string(missing.last) +
+                    " are missing");
   }
 
   void read_record() {
@@ -201,14 +205,14 @@ class Salvager {
       if (!is_partition(state)) continue;
       revisions_[state.group] = state.last_revision;
       if (state.odd_at != 0)
-        out_.lacks.push_back("a majority had found " + name_of(state.group) +
-                             " to differ from their replicas, so some of its items are wrong");
+        note_damage("a majority had found " + name_of(state.group) +
+                    " to differ from their replicas, so some of its items are wrong");
       for (const auto& [prepared, txn] : engine.undecided(state.group).copy_prepared())
         if (!outcomes.contains({state.group, prepared})) undecided.insert(txn->id);
       ForcedGroup group(node_, state, clock, ForcedGroup::Logged::kNo);
       Result<void> done = group.finish_prepared(outcomes);
       if (done && group.ownership()) done = group.settle_ownership({});
-      if (!done) out_.lacks.push_back(done.error().detail);
+      if (!done) note_damage(done.error().detail);
     }
     if (!undecided.empty())
       out_.lacks.push_back("transactions that were undecided here, and whose writes are missing: " +
@@ -226,13 +230,11 @@ class Salvager {
       return '"' + key.substr(0, key.find('\0')) + '"';
     };
     if (const LostValues lost = std::exchange(lost_values_, {}); lost.count > 0)
-      out_.lacks.push_back(name_of(reading.group) + " has damaged value files, so " +
-                           count_text(lost.count, "key") + " cannot be read, such as " +
-                           quoted(lost.key));
+      note_damage(name_of(reading.group) + " has damaged value files, so " +
+                  count_text(lost.count, "key") + " cannot be read, such as " + quoted(lost.key));
     if (is_read) return;
-    out_.lacks.push_back(
-        name_of(reading.group) + " is damaged, so its keys after " + quoted(range.start) +
-        (range.end.empty() ? "" : " and before " + quoted(range.end)) + " are missing");
+    note_damage(name_of(reading.group) + " is damaged, so its keys after " + quoted(range.start) +
+                (range.end.empty() ? "" : " and before " + quoted(range.end)) + " are missing");
   }
 
   /// Reads `range`, narrowing it to the unread part. Returns false at the first unreadable key. A

@@ -21,6 +21,7 @@ struct Salvage {
   std::vector<Partition> partitions;  // whose keys were read
   /// One sentence for each kind of missing data, other than writes after Partition::revision.
   std::vector<std::string> lacks;
+  bool is_damaged = false;  // Some of the `lacks` are due to damage.
 };
 
 /// `dir` is a data directory, or a folder of its quarantine. `take` gets each item once, partition

@@ -15,9 +15,11 @@
 #include "kv/engine/storage/leveldb/table_check.h"
 #include "kv/engine/storage/values/value_format.h"
 #include "kv/node/service/node.h"
+#include "kv/node/watch/event_files.h"
 #include "kv/offline/recover/lost_identity.h"
 #include "kv/offline/recover/overlay_file_system.h"
 #include "kv/offline/state_check.h"
+#include "kv/offline/wal_dump.h"
 #include "wal/manual_executor.h"
 #include "wal/read_retries.h"
 
@@ -33,6 +35,9 @@ constexpr const char* kReseed =
 constexpr const char* kNewIdentity =
     "if the other nodes serve without it, start the node, and it comes back from them; otherwise "
     "kvctl recover --survivor with all directories rebuilds the file, with a new cluster id";
+constexpr const char* kDropEventFile =
+    "it holds no keys, and the node starts with it, so keep the directory; only watches lose these "
+    "events, unless another replica has them; delete this file to end the finding";
 constexpr const char* kUpgrade = "start it with the version that wrote it, or a later one";
 
 constexpr const char* kDropReturnedKeys =
@@ -88,6 +93,7 @@ class DirectoryCheck {
     check_engine_files();
     check_value_files();
     check_groups();
+    check_event_files();
     return std::move(report_);
   }
 
@@ -157,6 +163,25 @@ class DirectoryCheck {
       else if (fault)
         report_.findings.push_back({path, fault->offset, fault->what, kReseed});
     }
+  }
+
+  /// A crash may tear the last write, so a flaw there is damage only after a clean stop.
+  void check_event_files() {
+    for (const auto& flaw : EventFiles(files_, dir_ + "/events", report_.cluster).check())
+      if (flaw.may_be_harmless || (flaw.is_at_end && !was_stopped_cleanly()))
+        report_.notes.push_back(flaw.path + ": its events from offset " +
+                                std::to_string(flaw.offset) +
+                                " on are lost, as after a crash or a recovery");
+      else
+        report_.findings.push_back(
+            {flaw.path, flaw.offset, "the event file is damaged", kDropEventFile});
+  }
+
+  bool was_stopped_cleanly() {
+    bool is_clean = false;
+    (void)dump_wal(files_, dir_,
+                   [&](const WalLine& line) { is_clean = line.kind == "clean-stop"; });
+    return is_clean;
   }
 
   void note_leftover(const std::string& path) {

@@ -11,8 +11,8 @@
 namespace cairn::kv {
 
 /// Identity files, every block of every table, the whole log, what log and engine say of each
-/// other, and every record of the state. The error is kLocked (a node runs there), kForeign (not a
-/// data directory), or kIo.
+/// other, every record of the state, and the event files. The error is kLocked (a node runs there),
+/// kForeign (not a data directory), or kIo.
 [[nodiscard]] Result<DirectoryReport> verify_directory(wal::FileSystem& files,
                                                        const std::string& dir);
 

@@ -225,6 +225,10 @@ int recover(const Context& context) {
   if (!recovery) return fail(kRefused, recovery.error().message());
   const bool written =
       print(context.output == Output::kTable ? as_text(*recovery, yes) : as_json(*recovery, yes));
+  if (yes && !accepts_loss && !recovery->damaged_logs.empty())
+    return fail(kRefused,
+                "the survivors can be started, but writes may be lost with their damaged logs: "
+                "check your latest writes; --give-up accepts such a loss");
   return written ? kDone : kRefused;
 }
 

@@ -67,7 +67,8 @@ void print_lines(const transfer::Export& result) {
     print_or_throw(lines.bytes(std::min<std::uint64_t>(lines.left(), 1u << 20)));
 }
 
-/// Without a key it fails if something is lacking, so that no script takes that for an empty store.
+/// It prints what it can, but fails after damage, and without a key if anything is lacking. So no
+/// script takes a part for the whole store.
 int export_directory(const std::string& dir, const std::string& prefix) {
   wal::PosixFileSystem files;
   transfer::Sorter sorter;
@@ -89,6 +90,7 @@ int export_directory(const std::string& dir, const std::string& prefix) {
   for (const std::string& lack : found->lacks) say("warning: " + printable(lack));
   say("exported " + kv::count_text(result.keys, "key") + " from " + dir +
       ". Other nodes may have later writes, and its last ones may never have been answered");
+  if (found->is_damaged) return fail(kRefused, "the export may lack keys, because of that damage");
   return result.keys == 0 && !found->lacks.empty() ? kRefused : kDone;
 }
 

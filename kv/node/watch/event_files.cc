@@ -22,6 +22,7 @@ constexpr std::uint32_t kCompressedRunMagic = 0x32564543;  // "CEV2"
 /// `undecided_from`.
 constexpr std::uint32_t kLateRunMagic = 0x33564543;    // "CEV3"
 constexpr std::uint32_t kWholeFileMagic = 0x31534543;  // "CES1"
+constexpr std::size_t kWholeFileHeadBytes = 12;
 constexpr std::size_t kRunHeadBytes = 16;
 constexpr std::size_t kRunEntryBytes = 40;
 constexpr std::size_t kRunCheckBytes = 8;
@@ -61,6 +62,18 @@ wal::Result<std::string> read_checked_block(const wal::File& file, const BlockPl
   std::optional<std::string> plain = uncompress_block(*bytes, size);
   if (!plain || plain->size() != size) return make_error_code(boost::system::errc::bad_message);
   return std::move(*plain);
+}
+
+/// Says whether the file ends within the block list at `offset`, or has only zeros from there on.
+bool is_list_unwritten(const wal::File& file, std::uint64_t offset, std::uint64_t file_bytes) {
+  const auto rest = read_exactly(file, offset, file_bytes - offset);
+  if (!rest) return false;
+  if (rest->size() < kRunHeadBytes || rest->find_first_not_of('\0') == std::string::npos)
+    return true;
+  ByteReader in(*rest);
+  const auto magic = in.le<std::uint32_t>();
+  return (magic == kRunMagic || magic == kCompressedRunMagic || magic == kLateRunMagic) &&
+         list_bytes(in.le<std::uint32_t>(), magic) > rest->size();
 }
 
 }  // namespace
@@ -116,10 +129,54 @@ void EventFiles::load_file(std::uint64_t number, bool is_newest, std::vector<Fou
   found.insert(found.end(), last_run.begin(), last_run.end());
 }
 
+std::vector<EventFiles::Flaw> EventFiles::check() const {
+  std::vector<Flaw> flaws;
+  const auto names = files_.list(directory_);
+  if (!names) return flaws;
+  for (const std::string& name : *names) {
+    const auto number = event_file_number(name);
+    if (!number) continue;
+    if (!flaws.empty()) flaws.back().is_at_end = false;
+    if (auto flaw = check_file(*number)) flaws.push_back(std::move(*flaw));
+  }
+  for (const char* name : {kSummaries, kFormerReplicas})
+    if (const auto size = files_.file_size(directory_ + name);
+        size && *size != kWholeFileHeadBytes && load_whole(name).empty())
+      flaws.push_back({directory_ + name, 0, true});
+  return flaws;
+}
+
+std::optional<EventFiles::Flaw> EventFiles::check_file(std::uint64_t number) const {
+  const std::string path = path_of(number);
+  const auto opened = files_.open(path, wal::OpenMode::kRead);
+  const auto size = opened ? (*opened)->size() : opened.error();
+  if (!size) return Flaw{path};
+  const wal::File& file = **opened;
+  // The lists' hashes include the cluster's id, so in a file of a former cluster all of them fail.
+  std::optional<bool> is_ours;
+  for (std::uint64_t offset = 0; offset < *size;) {
+    bool has_our_hash = false;
+    const std::vector<Found> run = read_list(file, number, offset, *size, &has_our_hash);
+    if (run.empty()) return Flaw{path, offset, is_list_unwritten(file, offset, *size), true};
+    const std::uint64_t end = run.back().place.offset + run.back().place.stored_size;
+    if (is_ours.value_or(has_our_hash) != has_our_hash)
+      return Flaw{path, has_our_hash ? 0 : offset, false, !has_our_hash && end >= *size};
+    if (end > *size) return Flaw{path, offset, true, true};
+    for (const Found& block : run)
+      if (!read_checked_block(file, block.place, block.head.size))
+        return Flaw{path, block.place.offset, false, end == *size};
+    is_ours = has_our_hash;
+    offset = end;
+  }
+  if (is_ours.value_or(true)) return std::nullopt;
+  return Flaw{path, 0, true};
+}
+
 /// Reads the block list of the run at `offset`. Returns none if it is damaged or exceeds the file.
+/// With `has_our_hash`, it also returns a list whose hash fails or whose blocks exceed the file.
 std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std::uint64_t number,
-                                                     std::uint64_t offset,
-                                                     std::uint64_t file_bytes) const {
+                                                     std::uint64_t offset, std::uint64_t file_bytes,
+                                                     bool* has_our_hash) const {
   const auto head = read_exactly(file, offset, kRunHeadBytes);
   if (!head) return {};
   ByteReader in(*head);
@@ -132,7 +189,9 @@ std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std:
   if (!list) return {};
   in = ByteReader(*list);
   const std::string_view checked = in.take(list->size() - kRunCheckBytes);
-  if (hash64(checked, cluster_id_) != in.le<std::uint64_t>()) return {};
+  const bool is_ours = hash64(checked, cluster_id_) == in.le<std::uint64_t>();
+  if (has_our_hash != nullptr) *has_our_hash = is_ours;
+  if (!is_ours && has_our_hash == nullptr) return {};
 
   in = ByteReader(checked.substr(kRunHeadBytes));
   std::vector<Found> run(count);
@@ -149,7 +208,8 @@ std::vector<EventFiles::Found> EventFiles::read_list(const wal::File& file, std:
     block.head.undecided_from = magic == kLateRunMagic ? in.le<std::uint64_t>() : 0;
     block.written_ms = written_ms;
     offset += block.place.stored_size;
-    if (offset > file_bytes || block.head.after > block.head.upto) return {};
+    if ((offset > file_bytes && has_our_hash == nullptr) || block.head.after > block.head.upto)
+      return {};
   }
   return run;
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -58,6 +59,15 @@ class EventFiles {
   /// Returns the blocks that earlier processes wrote, oldest first. What is damaged, torn or of
   /// another cluster is left out.
   [[nodiscard]] std::vector<Found> load();
+  struct Flaw {
+    std::string path;
+    std::uint64_t offset = 0;
+    /// The file is cut short, as by a write that failed, or may be from before `kvctl recover`.
+    bool may_be_harmless = false;
+    bool is_at_end = false;  // It may lie in the last run of the newest file.
+  };
+  /// Reads all files, and returns the first flaw of each. It changes nothing.
+  [[nodiscard]] std::vector<Flaw> check() const;
   /// Appends the blocks with their headers, syncs the file, and returns the blocks' locations.
   [[nodiscard]] wal::Result<std::vector<BlockPlace>> append(std::span<const Outgoing> blocks,
                                                             std::uint64_t wall_ms,
@@ -93,9 +103,11 @@ class EventFiles {
   };
 
   [[nodiscard]] std::string path_of(std::uint64_t number) const;
+  [[nodiscard]] std::optional<Flaw> check_file(std::uint64_t number) const;
   void load_file(std::uint64_t number, bool is_newest, std::vector<Found>& found);
   [[nodiscard]] std::vector<Found> read_list(const wal::File& file, std::uint64_t number,
-                                             std::uint64_t offset, std::uint64_t file_bytes) const;
+                                             std::uint64_t offset, std::uint64_t file_bytes,
+                                             bool* has_our_hash = nullptr) const;
   [[nodiscard]] wal::Result<void> make_directory();
   [[nodiscard]] wal::Result<void> begin_file();
   [[nodiscard]] wal::Result<void> write_run(std::span<const std::string_view> pieces);

@@ -170,6 +170,23 @@ class Backup(unittest.TestCase):
             self.assertEqual(kvctl("restore", place, "--data-dir", place + ".dir")[0], 0)
             self.assertEqual(kvctl("verify", place + ".dir")[0], 0)
 
+    def test_Verify_NamesADamagedEventFile(self):
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            self.fill(cluster, 20)
+            self.assertEqual(node.stop(), 0)
+            path = os.path.join(node.data_dir, "events", "events-0000000000000001")
+            with open(path, "r+b") as file:
+                file.seek(-4, os.SEEK_END)
+                file.write(b"rot!")
+            status, _, err = kvctl("verify", node.data_dir)
+            self.assertEqual(status, 1)
+            self.assertIn(path, err)
+            os.truncate(path, 30)  # as a crash may leave it
+            status, out, _ = kvctl("verify", node.data_dir)
+            self.assertEqual(status, 0)
+            self.assertIn(path, json.loads(out)["notes"][0])
+
     def test_ThroughPipes(self):
         """What people do with gzip, ssh and fresh disks."""
         with Cluster(1) as cluster:

@@ -20,7 +20,8 @@ def kvctl(*arguments):
 
 def export(cluster, directory):
     """Returns the keys and values of a stopped node, and what kvctl said."""
-    _, out, said = cluster.kvctl("export", "", "--data-dir", directory, node=cluster.nodes[0])
+    status, out, said = cluster.kvctl("export", "", "--data-dir", directory, node=cluster.nodes[0])
+    assert status == 1 or "is damaged" not in said, said
     return {item["key"]: item["value"] for item in map(json.loads, out.splitlines())}, said
 
 

@@ -42,11 +42,11 @@ class Mishaps(unittest.TestCase):
             self.assertEqual(len(read_all(node, "&prefix=order")), len(ORDERS))
             self.assertEqual(files(node, "quarantine"), [])
 
-    def recover(self, cluster: Cluster, *flags: str) -> str:
+    def recover(self, cluster: Cluster, *flags: str, status: int = 0) -> str:
         survivors = ",".join(node.data_dir for node in cluster.nodes)
         command = [Path(BIN, "kvctl"), "recover", "--survivor", survivors, "--yes", *flags]
         done = subprocess.run(command, text=True, capture_output=True, timeout=30 * PATIENCE)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(done.returncode, status, done.stderr)
         return done.stdout
 
     def test_a_lone_node_whose_log_is_deleted_saves_its_writes(self) -> None:
@@ -71,7 +71,7 @@ class Mishaps(unittest.TestCase):
             for node in cluster.nodes:
                 node.stop()
                 shutil.rmtree(Path(node.data_dir, "wal"))
-            self.assertIn("node 2: its log is damaged", self.recover(cluster))
+            self.assertIn("node 2: its log is damaged", self.recover(cluster, status=1))
             self.has_orders_after_a_kill(cluster)
 
     def test_the_status_invents_no_figures_for_nodes_that_cannot_open_their_data(self) -> None:
