@@ -38,6 +38,7 @@ kv::BackupPlan backup_plan(const BackupSettings& settings, const kv::Store& stor
   if (settings.dir.empty()) return {};  // The cluster's settings also reach nodes without one.
   kv::BackupPlan plan{settings.dir, settings.every, settings.keep, settings.changes_every};
   plan.stop_timeout = settings.stop_timeout;
+  plan.awaits_dir = true;
   if (settings.ship.empty()) return plan;
   plan.destination = settings.ship;
   plan.ship = [settings, &store](const std::string& file, const std::stop_token& stop) {

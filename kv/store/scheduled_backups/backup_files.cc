@@ -19,7 +19,15 @@ namespace {
 constexpr std::uint64_t kGrowthRoomMax = std::uint64_t{1} << 30;
 constexpr std::uint64_t kSparedInodesMin = 64, kSparedInodesMax = 10'000;
 constexpr std::uint64_t kSharedSpaceSlackMax = 64u << 20;
-constexpr std::string_view kExtraMarkSuffix = ".extra";
+constexpr std::string_view kExtraMarkSuffix = ".extra", kSparedMarkSuffix = ".spared";
+
+std::string spared_mark_name(const std::string& name) {
+  return ('.' + name).append(kSparedMarkSuffix);
+}
+
+bool is_spared(const std::vector<std::string>& names, const std::string& name) {
+  return std::ranges::binary_search(names, spared_mark_name(name));
+}
 
 struct StoppableCheck final : BackupVisitor {
   explicit StoppableCheck(const std::stop_token& token) : stop(token) {}
@@ -78,24 +86,25 @@ Result<void> remove_backup_file(wal::FileSystem& files, const std::string& path)
 
 /// Removes the change files that end before the oldest full backup. Those that end above the
 /// revision `upto` stay, because they may be unshipped, or may continue a former writer's files. It
-/// also removes the ".extra" marker files of extra backups that no longer exist.
+/// also removes the markers of files that no longer exist.
 Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revision upto) {
   const auto names = files.list(job.dir);
   if (!names) return {};
   const std::vector<ChangeHeader> changes = list_change_files(files, job.dir, job.view.cluster);
   std::optional<Revision> unneeded;
   for (const std::string& name : *names) {
-    if (name.starts_with(".cairn-") && name.ends_with(kExtraMarkSuffix) &&
-        !std::ranges::binary_search(*names,
-                                    name.substr(1, name.size() - 1 - kExtraMarkSuffix.size())))
+    if (name.starts_with(".cairn-") &&
+        (name.ends_with(kExtraMarkSuffix) || name.ends_with(kSparedMarkSuffix)) &&
+        !std::ranges::binary_search(*names, name.substr(1, name.rfind('.') - 1)))
       (void)files.remove(job.dir + '/' + name);
-    if (changes.empty() || !is_full_backup_name(name, job.view.cluster)) continue;
+    if (changes.empty() || !is_full_backup_name(name, job.view.cluster) || is_spared(*names, name))
+      continue;
     const Result<FullBackup> backup = read_backup_head(files, job.dir + '/' + name);
     if (!backup) return backup.error();
     unneeded = std::min(unneeded.value_or(upto), backup->revision);
   }
   for (const ChangeHeader& named : changes) {
-    if (named.upto > unneeded.value_or(0)) continue;
+    if (named.upto > unneeded.value_or(0) || is_spared(*names, change_file_name(named))) continue;
     if (auto gone = remove_backup_file(files, job.dir + '/' + change_file_name(named)); !gone)
       return gone;
   }
@@ -250,7 +259,7 @@ Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::str
   if (!names && names.error() == boost::system::errc::no_such_file_or_directory) return found;
   if (!names) return backup_io_error("list " + dir, names.error());
   for (const std::string& name : *names) {
-    if (!is_full_backup_name(name, cluster)) continue;
+    if (!is_full_backup_name(name, cluster) || is_spared(*names, name)) continue;
     const bool is_extra = std::ranges::binary_search(*names, extra_mark_name(name));
     if (is_extra)
       found.extra.push_back(name);
@@ -258,6 +267,43 @@ Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::str
       found.regular.push_back(name);
   }
   return found;
+}
+
+Result<void> spare_unrecorded_backups(ScheduleContext& context, const std::string& dir,
+                                      const BackupStatus& recorded) {
+  const BackupView& view = context.view;
+  if (!view.names_histories) return {};
+  wal::FileSystem& files = context.seams.files();
+  Result<FullBackupNames> names = list_full_backups(files, dir, view.cluster);
+  if (!names) return names.error();
+  std::vector<std::string>& spared = names->regular;
+  spared.insert(spared.end(), names->extra.begin(), names->extra.end());
+  // A later backup that the store has recorded shows that its writer shares this directory.
+  if (view.full.taken_ms != recorded.taken_ms &&
+      std::ranges::count(spared, full_backup_name(view.cluster, view.full.taken_ms)) != 0)
+    return {};
+  const std::string last =
+      full_backup_name(view.cluster, std::max(recorded.taken_ms, recorded.written_ms));
+  const std::string now = full_backup_name(view.cluster, view.date_ms);
+  std::erase_if(spared, [&](const std::string& name) { return name <= last || name > now; });
+  if (spared.empty()) return {};
+  const std::string oldest = dir + '/' + std::ranges::min(spared);
+  if (const Result<FullBackup> base = read_backup_head(files, oldest))
+    for (const ChangeHeader& named : list_change_files(files, dir, view.cluster))
+      if (named.upto > base->revision) spared.push_back(change_file_name(named));
+  for (const std::string& name : spared) {
+    const std::string mark = dir + '/' + spared_mark_name(name);
+    if (const auto made = files.open(mark, wal::OpenMode::kCreate); !made)
+      return backup_io_error("create " + mark, made.error());
+  }
+  if (const auto synced = files.sync_directory(dir); !synced)
+    return backup_io_error("sync " + dir, synced.error());
+  log_backup_event(context.seams, LogLine::Level::kWarning,
+                   "this store has no record of " + oldest +
+                       ", so that file and the later ones that are there now are never pruned: "
+                       "delete them when nobody needs them",
+                   "backup_not_pruned");
+  return {};
 }
 
 Result<std::size_t> prune_backups(ScheduleSeams& seams, const Pruning& job) {

@@ -83,6 +83,14 @@ struct FullBackupNames {
 /// Returns the name of the empty file that marks a backup as an extra one.
 [[nodiscard]] std::string extra_mark_name(const std::string& backup_name);
 
+/// Marks the full backups in `dir` that are newer than the `recorded` one, and the change files
+/// behind them, so that they are never pruned and do not count for BackupPlan::keep. This store did
+/// not write them, but the one of which it is a copy. Below feature level 10 it does nothing,
+/// because a store there does not record all of its own.
+[[nodiscard]] Result<void> spare_unrecorded_backups(ScheduleContext& context,
+                                                    const std::string& dir,
+                                                    const BackupStatus& recorded);
+
 struct Pruning {
   std::string dir;
   BackupView view;

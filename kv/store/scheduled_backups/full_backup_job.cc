@@ -59,6 +59,9 @@ Result<void> FullBackupJob::advance() {
 Result<void> FullBackupJob::begin_file() {
   ++attempts_;
   if (auto made = make_backup_directory(seams_.files(), dir_); !made) return made;
+  if (context_.written_ms == 0)
+    if (auto spared = spare_unrecorded_backups(context_, dir_, context_.view.full); !spared)
+      return spared;
   auto file = seams_.files().open(part_, wal::OpenMode::kCreateTruncate);
   if (!file) return backup_io_error("create " + part_, file.error());
   out_ = std::make_shared<wal::FileAppender>(std::move(*file));

@@ -26,7 +26,10 @@ Micros Schedule::step(Micros now) {
   context_.is_flushing = flush_.has_value();
   follow_plan();
   const BackupPlan& plan = context_.plan;
+  await_directory();
+  const BackupView before = context_.view;
   const bool has_due_age = look();
+  spare_files_of_original(before);
   // A node that joins a recovered cluster gets another cluster id. The files and the position of
   // its ChangeWriter belong to the old cluster, so that object is replaced by a new one.
   const std::uint64_t cluster = context_.view.cluster;
@@ -94,25 +97,52 @@ void Schedule::follow_plan() {
   context_.plan = std::move(*next_plan_);
   next_plan_.reset();
   has_plan_ = true;
+  makes_directory_at_.reset();
+  directory_failure_.clear();
+  if (context_.plan.awaits_dir && !context_.plan.dir.empty()) makes_directory_at_ = context_.now;
   backups_.follow_new_plan();
   report();
 }
 
+/// Shows a volume that is away at once, and not only when the next backup is due.
+void Schedule::await_directory() {
+  if (!makes_directory_at_ || context_.now < *makes_directory_at_) return;
+  const Result<void> made = make_backup_directory(context_.seams.files(), context_.plan.dir);
+  if (made) {
+    makes_directory_at_.reset();
+    if (!std::exchange(directory_failure_, {}).empty()) backups_.hurry();
+    return;
+  }
+  makes_directory_at_ = context_.now + kScheduleLookMax;
+  if (std::exchange(directory_failure_, made.error().detail).empty())
+    log_backup_event(context_.seams, LogLine::Level::kError,
+                     "no backup can be written: " + directory_failure_, "backup_failed");
+}
+
+/// In a copy of a whole cluster, another node's backup makes the original's files in this node's
+/// directory look old. A node that writes a backup spares them by itself (FullBackupJob).
+void Schedule::spare_files_of_original(const BackupView& before) {
+  const BackupView& view = context_.view;
+  if (context_.plan.dir.empty() || context_.written_ms != 0 || before.cluster != view.cluster ||
+      view.full.taken_ms == before.full.taken_ms || view.full.node == view.node)
+    return;
+  (void)spare_unrecorded_backups(context_, context_.plan.dir, before.full);
+}
+
 void Schedule::report() {
-  // If the schedule's first plan was invalid, the node's status shows that error. A report would
-  // overwrite it, so none is sent before there is a valid plan.
   if (!has_plan_) return;
   const BackupPlan& plan = context_.plan;
   const bool is_on = !plan.dir.empty() && state_ != State::kStopped;
   const std::chrono::milliseconds never{0};
-  context_.seams.post([every = is_on ? plan.every : never, failures = backups_.failures(),
-                       failure = backups_.failure(),
-                       changes = writer_ ? writer_->report()
-                                         : ChangeBackupReport{is_on ? plan.changes_every : never,
-                                                              kUnknownDateMs}](Node& node) {
-    node.backup_ledger().set_schedule(every, failures, failure);
-    node.backup_ledger().report_changes(changes);
-  });
+  context_.seams.post(
+      [every = is_on ? plan.every : never, failures = backups_.failures(),
+       failure = backups_.failure().empty() ? directory_failure_ : backups_.failure(),
+       changes = writer_ ? writer_->report()
+                         : ChangeBackupReport{is_on ? plan.changes_every : never, kUnknownDateMs}](
+          Node& node) {
+        node.backup_ledger().set_schedule(every, failures, failure);
+        node.backup_ledger().report_changes(changes);
+      });
 }
 
 // --- flushing and stopping ---------------------------------------------------------------------

@@ -62,6 +62,8 @@ class Schedule {
   /// successful full backup is so old that another is due.
   [[nodiscard]] bool look();
   void follow_plan();
+  void await_directory();
+  void spare_files_of_original(const BackupView& before);
   void report();
   /// These two advance a flush by one step. They return its outcome if it has ended, and nullopt if
   /// it goes on.
@@ -81,6 +83,9 @@ class Schedule {
   State state_ = State::kRunning;
   std::optional<BackupPlan> next_plan_;
   bool has_plan_ = false, has_logged_work_left_ = false;
+  /// For BackupPlan::awaits_dir: when to try to make the directory, and why that has failed last.
+  std::optional<Micros> makes_directory_at_;
+  std::string directory_failure_;
   /// Exists while the plan saves changes, once the node knows its cluster's id.
   std::optional<ChangeWriter> writer_;
   FullBackups backups_{context_};

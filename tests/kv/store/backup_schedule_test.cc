@@ -2,6 +2,7 @@
 #include "cairn/kv/backup_schedule.h"
 
 #include <condition_variable>
+#include <fstream>
 #include <mutex>
 #include <stdexcept>
 
@@ -211,11 +212,49 @@ TEST_F(BackupScheduleTest, AnAbandonedBackupPrunesNothing) {
   EXPECT_GE(verify_backup_folder(directory("b")).value().backups, 3u);
 }
 
-TEST_F(BackupScheduleTest, AnInvalidPlanIsTold) {
+TEST_F(BackupScheduleTest, APlanThatCannotWork_IsRefusedAtOnce) {
   open_with_log();
-  BackupSchedule schedule(store(), {.changes_every = seconds{1}});
-  await_line("BackupPlan::dir is needed");
-  EXPECT_EQ(schedule.set_plan({.dir = "b", .keep = 0}).error().code, Errc::kConfiguration);
+  std::ofstream(directory("file")) << "in the way";
+  EXPECT_THROW(BackupSchedule(store(), {.changes_every = seconds{1}}), Exception);
+  EXPECT_THROW(BackupSchedule(store(), {.dir = directory("file/b")}), Exception);
+  EXPECT_EQ(BackupSchedule::start(store(), {.dir = directory("file/b")}).error().code, Errc::kIo);
+  const auto schedule = BackupSchedule::start(store(), {}).value();
+  EXPECT_EQ(schedule->set_plan({.dir = "b", .keep = 0}).error().code, Errc::kConfiguration);
+  EXPECT_EQ(schedule->set_plan({.dir = directory("file/b")}).error().code, Errc::kIo);
+}
+
+TEST_F(BackupScheduleTest, ADirectoryThatIsAway_ShowsInTheStatusAndInFlush_UntilItComes) {
+  open_with_log();
+  std::ofstream(directory("volume")) << "in the way";
+  BackupSchedule schedule(store(), {.dir = directory("volume/b"), .awaits_dir = true});
+  await_line("no backup can be written");
+  EXPECT_EQ(schedule.flush(seconds{60}).error().code, Errc::kIo);
+  EXPECT_TRUE(std::ranges::any_of(store().status().warnings, [](const NodeWarning& warning) {
+    return warning.text.find("cannot create") != std::string::npos;
+  }));
+  std::filesystem::remove(directory("volume"));
+  await_line("is written and verified");
+}
+
+TEST_F(BackupScheduleTest, ACopyOfTheStore_SparesTheOriginalsNewerFiles_AndPrunesItsOwn) {
+  namespace fs = std::filesystem;
+  const auto back_up = [&](const std::string& name) {
+    open(options(name));
+    BackupSchedule schedule(store(), {.dir = directory("b"), .every = seconds{1}, .keep = 1});
+    const auto last_file = [&] { return store().status().backup.file; };
+    const std::string before = last_file();
+    while (last_file() == before) schedule.flush(seconds{60}).value();
+    schedule.flush(seconds{60}).value();
+    return last_file();
+  };
+  const std::string shared = back_up("store");
+  close();
+  fs::copy(directory(), directory("copy"), fs::copy_options::recursive);
+  const std::string of_original = back_up("store");
+  const std::string first = back_up("copy");
+  const std::string second = back_up("copy");
+  EXPECT_TRUE(fs::exists(of_original) && fs::exists(second));
+  EXPECT_FALSE(fs::exists(shared) || fs::exists(first));
 }
 
 }  // namespace

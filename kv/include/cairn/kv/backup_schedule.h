@@ -33,13 +33,18 @@ struct BackupPlan {
   std::string destination{};
   /// How long the destructor tries to flush, up to an hour. With 0 it abandons the work.
   std::chrono::milliseconds stop_timeout = std::chrono::seconds{5};
+  /// For a server that must start while the volume of `dir` is away. The plan is then taken
+  /// although `dir` cannot be made, and the store's log and status warn until it can.
+  bool awaits_dir = false;
 };
 
 /// A BackupSchedule is thread-safe. Its store must outlive it, and must not be moved meanwhile.
 class BackupSchedule {
  public:
-  /// With an invalid plan nothing is written, and the store's log and status say why.
+  /// Creates BackupPlan::dir. Throws Exception with the errors of set_plan().
   BackupSchedule(Store& store, BackupPlan plan);
+  /// Does the same, but returns the error.
+  [[nodiscard]] static Result<std::unique_ptr<BackupSchedule>> start(Store& store, BackupPlan plan);
   /// Flushes for BackupPlan::stop_timeout, logs what is left, and takes up to a second more to hand
   /// its work over. It does not flush after request_stop(), if the store has failed or stopped, or
   /// while another node does the work.
@@ -48,7 +53,7 @@ class BackupSchedule {
   BackupSchedule& operator=(const BackupSchedule&) = delete;
 
   /// Replaces the plan, except for a full backup that is running. An invalid plan is refused with
-  /// kConfiguration.
+  /// kConfiguration, and one whose directory cannot be made or written to with kIo.
   [[nodiscard]] Result<void> set_plan(BackupPlan plan);
   /// Ships all changes that were acknowledged before the call, and then a full backup if one is
   /// due. If another node does the work, it waits for that node. Without `changes_every` only a due
