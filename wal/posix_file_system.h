@@ -6,7 +6,7 @@
 
 namespace cairn::wal {
 
-/// Stateless and usable from several threads. Errors are values of errno on every system, so they
+/// Usable from several threads. Errors are values of errno on every system, so they
 /// compare with boost::system::errc. Interrupted and short calls are carried on; nothing is retried
 /// after a real failure.
 ///
@@ -27,6 +27,15 @@ class PosixFileSystem final : public FileSystem {
   Result<bool> exists(const std::string& path) noexcept override;
   Result<std::uint64_t> file_size(const std::string& path) noexcept override;
   Result<std::unique_ptr<FileLock>> lock(const std::string& path) noexcept override;
+  Result<std::shared_ptr<const void>> pin_directory(const std::string& path) noexcept override;
+
+ private:
+  struct Place;
+  /// Returns where the system's calls find `path`. Only the port to Unix has it.
+  [[nodiscard]] Place locate(const std::string& path) const noexcept;
+
+  std::string pinned_path_;          // without a slash at its end
+  std::weak_ptr<const int> pinned_;  // the descriptor of that directory
 };
 
 }  // namespace cairn::wal

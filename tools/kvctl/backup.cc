@@ -4,11 +4,11 @@
 #include <unistd.h>
 
 #include <array>
-#include <filesystem>
 #include <optional>
 #include <thread>
 
 #include "kv/offline/backups/backup_file.h"
+#include "kv/store/backup_target.h"
 #include "tools/kvctl/backup_streams.h"
 #include "tools/kvctl/backup_summary.h"
 #include "tools/kvctl/flags.h"
@@ -213,28 +213,18 @@ int backup(const Context& context) {
   if (settings.on("now")) return backup_now(context);
   const std::string& path = context.arguments[0];
   if (path == "-") return backup_to_stream(context, STDOUT_FILENO, "stdout");
-  struct stat there {};
-  if (::stat(path.c_str(), &there) != 0) {
-    const auto wrong = leads_nowhere(path);
-    return wrong ? fail(kUsage, *wrong) : backup_to_file(context, path);
-  }
-  if (S_ISDIR(there.st_mode)) return fail(kUsage, path + " is a directory: name a file in it");
-  if (is_stdout(there)) return backup_to_stream(context, STDOUT_FILENO, path);  // e.g. /dev/stdout
-  if (S_ISFIFO(there.st_mode) || S_ISCHR(there.st_mode)) {
+  if (struct stat there{}; ::stat(path.c_str(), &there) == 0 && is_stdout(there))
+    return backup_to_stream(context, STDOUT_FILENO, path);  // e.g. /dev/stdout
+  const auto target = kv::find_backup_target(path);
+  if (!target) return fail(kUsage, target.error().detail);
+  if (target->kind == kv::BackupTarget::Kind::kStream) {
     const Descriptor file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOCTTY));
     if (!file.open()) return fail(kRefused, "cannot write to " + path + ": " + reason(errno));
     return backup_to_stream(context, file.number(), path);
   }
-  if (!S_ISREG(there.st_mode))
-    return fail(kUsage, path + " is neither a file nor a pipe: name another one");
-  if (!context.settings.on("force"))
+  if (target->kind == kv::BackupTarget::Kind::kOldFile && !settings.on("force"))
     return fail(kUsage, path + " exists: name another file, or say --force");
-  // The new backup is renamed over the old file. If `path` is a symbolic link, that would replace
-  // the link itself, so resolve it and replace the file to which it points.
-  std::error_code error;
-  const auto file = std::filesystem::canonical(path, error);
-  return error ? fail(kRefused, path + ": " + error.message())
-               : backup_to_file(context, file.string());
+  return backup_to_file(context, target->path);
 }
 
 }  // namespace

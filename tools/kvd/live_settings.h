@@ -35,7 +35,7 @@ class LiveSettings final : public kv::ConfigHandler {
   /// Reads the files again. If anything is wrong with them, nothing changes.
   void reload();
   /// Writes the copy of the cluster's values, if they have changed.
-  void save_copy();
+  void save_copy(const kv::Store& store);
 
   kv::Result<kv::HistorySettings> check(const std::vector<kv::ConfigValue>& values) override;
   void apply(const kv::ConfigVersion& version) override;
@@ -58,7 +58,6 @@ class LiveSettings final : public kv::ConfigHandler {
   void tell(kv::LogLine::Level level, std::string text, const char* event) CAIRN_REQUIRES(mutex_);
 
   const std::vector<std::string> arguments_;
-  const std::string copy_path_;
   std::vector<Row> rows_;
   bool copy_failed_ = false;
 

@@ -34,7 +34,8 @@ void write_in_place(int file) noexcept;
 
 /// Renames a file, or fails with EEXIST if the target is there. It fails with ENOTSUP where the
 /// system or the file system cannot check that in the same step.
-[[nodiscard]] int rename_without_replacing(const char* from, const char* to) noexcept;
+[[nodiscard]] int rename_without_replacing(int from_directory, const char* from, int to_directory,
+                                           const char* to) noexcept;
 
 /// Opens a blocking, close-on-exec pipe.
 [[nodiscard]] int open_pipe(std::array<int, 2>& ends) noexcept;

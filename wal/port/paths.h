@@ -28,6 +28,9 @@ using InputFile = std::unique_ptr<std::FILE, int (*)(std::FILE*)>;
 /// Opens a file, a pipe or a device for reading bytes, or returns null with errno set. It has no
 /// buffer, in which a secret would stay behind, and child processes do not inherit it.
 [[nodiscard]] InputFile open_input(const std::string& path);
+/// Does the same for writing to a pipe or a device that exists. Only a thread that blocks signals
+/// may write to it.
+[[nodiscard]] InputFile open_output_stream(const std::string& path);
 
 struct Volume {
   std::uint64_t free_bytes = 0, bytes = 0;

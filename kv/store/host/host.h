@@ -56,6 +56,7 @@ class Host : public std::enable_shared_from_this<Host> {
   /// and locks that they held stay held. Nothing but options() may be called.
   [[nodiscard]] bool left_behind() const { return made_here_.elsewhere(); }
   [[nodiscard]] const Options& options() const { return options_; }
+  [[nodiscard]] wal::FileSystem& files() { return *files_; }
   [[nodiscard]] net::AsioLoop& loop() { return loop_; }
   [[nodiscard]] const Certificates& certificates() const { return certificates_; }
   [[nodiscard]] RecentRefusals& refusals() { return refusals_; }
@@ -212,6 +213,8 @@ class Host : public std::enable_shared_from_this<Host> {
   std::function<void(Options&)> edit_options_;  // loop thread
   std::string http_ = options_.http;            // as it is announced; loop thread
   const std::shared_ptr<wal::FileSystem> files_;
+  /// Ties the paths of `files_` to the directory that was opened, also for a node that begins anew.
+  std::shared_ptr<const void> pinned_directory_;
   const std::shared_ptr<wal::ReadRetries> read_retries_;
   /// It is null unless syncs are deferred. It must be the outermost layer, where the engine sees
   /// it.

@@ -122,6 +122,30 @@ class Files(unittest.TestCase):
             cluster.flags = self.flags
             cluster.start()
 
+    def test_a_node_whose_volume_is_not_mounted_makes_no_path(self):
+        volume = self.base.with_name("volume")
+        self.site.write_text("create_if_missing = true\n")  # as --print-config writes it
+        flags = [*self.flags, "--data-dir", str(volume / "data")]
+        self.assertIn("kvd would not start", kvd(*flags, "--check-config").stderr)
+        refused = kvd(*flags)
+        self.assertEqual(refused.returncode, 1, refused.stderr)
+        self.assertIn("mount its volume", refused.stderr)
+        self.assertFalse(volume.exists())
+        self.assertNotIn("would not", kvd(*flags, "--check-config", "--create-if-missing").stderr)
+        volume.mkdir()
+        self.assertNotIn("would not", kvd(*flags, "--check-config").stderr)
+
+    def test_a_node_writes_nothing_into_a_directory_that_has_taken_its_path(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            change(node, timeout="9s")
+            data = pathlib.Path(node.data_dir)
+            wait_until((data / "cluster-settings.toml").exists, 10, "it saves the settings")
+            data.rename(data.with_name("moved"))
+            data.mkdir()
+            node.stop()
+            self.assertEqual(list(data.iterdir()), [])
+
     def test_on_one_core_a_node_says_that_it_does_not_poll_unless_it_was_told_not_to(self):
         for flags, says in (([], True), (["--busy-poll=false"], False)):
             cluster = Cluster(1, flags)

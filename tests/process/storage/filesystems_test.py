@@ -84,7 +84,7 @@ class FileSystems(unittest.TestCase):
         self.mount("-o", "loop", self.image, self.disk)
         self.mount("-t", "tmpfs", "tmpfs", volume)
         for data_dir in (volume, os.path.join(volume, "new", "data")):
-            cluster = Cluster(1)
+            cluster = Cluster(1, ["--create-if-missing"])
             cluster.nodes[0].data_dir = data_dir
             with cluster:
                 self.assertEqual(cluster.nodes[0].put("k", b"v").status, 200)

@@ -51,8 +51,10 @@ bool is_open_only_here(int file) noexcept {
 }
 
 /// Treats EPERM as unsupported too, because a seccomp filter may return it for an unknown call.
-int rename_without_replacing(const char* from, const char* to) noexcept {
-  if (::syscall(SYS_renameat2, AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0) return 0;
+int rename_without_replacing(int from_directory, const char* from, int to_directory,
+                             const char* to) noexcept {
+  if (::syscall(SYS_renameat2, from_directory, from, to_directory, to, RENAME_NOREPLACE) == 0)
+    return 0;
   if (errno == EINVAL || errno == ENOSYS || errno == EPERM) errno = ENOTSUP;
   return -1;
 }

@@ -42,7 +42,8 @@ bool is_open_only_here(int /*file*/) noexcept {
   return false;
 }
 
-int rename_without_replacing(const char* /*from*/, const char* /*to*/) noexcept {
+int rename_without_replacing(int /*from_directory*/, const char* /*from*/, int /*to_directory*/,
+                             const char* /*to*/) noexcept {
   errno = ENOTSUP;
   return -1;
 }

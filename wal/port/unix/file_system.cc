@@ -14,6 +14,7 @@
 #include <memory>
 #include <new>
 #include <string_view>
+#include <utility>
 
 #include "wal/port/files.h"
 #include "wal/process.h"
@@ -60,13 +61,14 @@ class Descriptor {
   }
   int get() const noexcept { return fd_; }
   bool valid() const noexcept { return fd_ >= 0; }
+  void release() noexcept { fd_ = -1; }
 
  private:
   int fd_;
 };
 
-Descriptor open_descriptor(const std::string& path, int flags) noexcept {
-  const auto open = [&] { return ::open(path.c_str(), flags | O_CLOEXEC, kFileMode); };
+Descriptor open_descriptor(int directory, const char* name, int flags) noexcept {
+  const auto open = [&] { return ::openat(directory, name, flags | O_CLOEXEC, kFileMode); };
   Descriptor fd(uninterrupted([&] { return open_above_standard(open); }));
   if (fd.valid()) close_in_children(fd.get());
   // The program's umask may have taken rights that the next open needs.
@@ -245,9 +247,8 @@ class PosixLock final : public FileLock {
   const pid_t owner_ = ::getpid();
 };
 
-Result<std::unique_ptr<FileLock>> take_lock(const std::string& path, int flags,
+Result<std::unique_ptr<FileLock>> take_lock(Descriptor fd, const std::string& path,
                                             std::unique_ptr<FileLock> directory) {
-  Descriptor fd = open_descriptor(path, flags);
   if (!fd.valid()) return last_error();
   if (uninterrupted([&] { return ::flock(fd.get(), LOCK_EX | LOCK_NB); }) != 0) {
     return last_error();  // held: EWOULDBLOCK, which is EAGAIN
@@ -273,16 +274,16 @@ int open_flags(OpenMode mode) noexcept {
 
 /// A directory that is there already is found before mkdir's own error counts: on a read-only or
 /// foreign file system that need not be EEXIST.
-Result<void> make_directory(const std::string& path) noexcept {
+Result<void> make_directory(int directory, const char* name) noexcept {
   struct stat st {};
-  if (::mkdir(path.c_str(), kDirectoryMode) == 0) {
+  if (::mkdirat(directory, name, kDirectoryMode) == 0) {
     // With a umask such as 0177, the owner could not enter the directory.
-    if (::stat(path.c_str(), &st) == 0 && (st.st_mode & kDirectoryMode) != kDirectoryMode)
-      (void)::chmod(path.c_str(), st.st_mode | kDirectoryMode);
+    if (::fstatat(directory, name, &st, 0) == 0 && (st.st_mode & kDirectoryMode) != kDirectoryMode)
+      (void)::fchmodat(directory, name, st.st_mode | kDirectoryMode, 0);
     return {};
   }
   const int e = errno;
-  if (::stat(path.c_str(), &st) == 0) {
+  if (::fstatat(directory, name, &st, 0) == 0) {
     if (S_ISDIR(st.st_mode)) return {};
     return system_error(ENOTDIR);
   }
@@ -311,9 +312,46 @@ void give_back_room(const Descriptor& fd) noexcept {
 
 }  // namespace
 
+/// The arguments for openat() and its like. `name` points into the path that was located.
+struct PosixFileSystem::Place {
+  int directory = AT_FDCWD;
+  const char* name = "";              // An empty one leads nowhere.
+  std::shared_ptr<const int> held{};  // keeps `directory` open
+
+  [[nodiscard]] Descriptor open(int flags) const noexcept {
+    return open_descriptor(directory, name, flags);
+  }
+  [[nodiscard]] int stat(struct stat& st, int flags = 0) const noexcept {
+    return ::fstatat(directory, name, &st, flags);
+  }
+};
+
+PosixFileSystem::Place PosixFileSystem::locate(const std::string& path) const noexcept {
+  const std::size_t end = pinned_path_.size();
+  if (end == 0 || !path.starts_with(pinned_path_) || (path.size() > end && path[end] != '/'))
+    return {AT_FDCWD, path.c_str()};
+  std::shared_ptr<const int> held = pinned_.lock();
+  if (!held) return {};
+  const std::size_t name = path.find_first_not_of('/', end);
+  return {*held, name == std::string::npos ? "." : path.c_str() + name, held};
+}
+
+Result<std::shared_ptr<const void>> PosixFileSystem::pin_directory(const std::string& path) noexcept
+    try {
+  if (const auto made = create_directories(path); !made) return made.error();
+  Descriptor fd = locate(path).open(O_RDONLY | O_DIRECTORY);
+  if (!fd.valid()) return last_error();
+  const auto held = std::make_shared<std::pair<int, Descriptor>>(fd.get(), std::move(fd));
+  pinned_path_ = path.substr(0, path.find_last_not_of('/') + 1);
+  pinned_ = std::shared_ptr<const int>(held, &held->first);
+  return std::shared_ptr<const void>(held);
+} catch (const std::bad_alloc&) {
+  return system_error(ENOMEM);
+}
+
 Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
                                                     OpenMode mode) noexcept {
-  Descriptor fd = open_descriptor(path, open_flags(mode));
+  Descriptor fd = locate(path).open(open_flags(mode));
   if (!fd.valid()) return last_error();
   // Otherwise a file that has all of its room may find none on a full disk.
   if (mode == OpenMode::kCreateInPlace) port::write_in_place(fd.get());
@@ -324,46 +362,52 @@ Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
 
 Result<void> PosixFileSystem::rename(const std::string& from, const std::string& to,
                                      RenameMode mode) noexcept {
+  const Place old = locate(from), next = locate(to);
   if (mode == RenameMode::kNoReplace) {
-    if (port::rename_without_replacing(from.c_str(), to.c_str()) == 0) return {};
+    if (port::rename_without_replacing(old.directory, old.name, next.directory, next.name) == 0)
+      return {};
     if (errno != ENOTSUP) return last_error();
     // Looking first leaves a gap, but the directory's lock keeps other processes out of it.
     struct stat st {};
-    if (::lstat(to.c_str(), &st) == 0) return system_error(EEXIST);
+    if (next.stat(st, AT_SYMLINK_NOFOLLOW) == 0) return system_error(EEXIST);
     if (errno != ENOENT) return last_error();
   }
-  if (std::rename(from.c_str(), to.c_str()) != 0) return last_error();
+  if (::renameat(old.directory, old.name, next.directory, next.name) != 0) return last_error();
   return {};
 }
 
 Result<void> PosixFileSystem::remove(const std::string& path) noexcept {
-  const Descriptor fd = open_descriptor(path, O_WRONLY | O_NONBLOCK);
-  if (::unlink(path.c_str()) != 0) return last_error();
+  const Place place = locate(path);
+  const Descriptor fd = place.open(O_WRONLY | O_NONBLOCK);
+  if (::unlinkat(place.directory, place.name, 0) != 0) return last_error();
   if (fd.valid()) give_back_room(fd);
   return {};
 }
 
 Result<void> PosixFileSystem::create_directories(const std::string& path) noexcept try {
-  if (path.empty()) return system_error(ENOENT);
-  std::string whole = path;
+  const Place place = locate(path);
+  std::string whole = place.name;
+  if (whole.empty()) return system_error(ENOENT);
   while (whole.size() > 1 && whole.back() == '/') whole.pop_back();
   if (whole == "/") return {};
   for (std::size_t slash = whole.find('/', 1); slash != std::string::npos;
        slash = whole.find('/', slash + 1)) {
-    if (auto made = make_directory(whole.substr(0, slash)); !made) return made;
+    if (auto made = make_directory(place.directory, whole.substr(0, slash).c_str()); !made)
+      return made;
   }
-  return make_directory(whole);
+  return make_directory(place.directory, whole.c_str());
 } catch (const std::bad_alloc&) {
   return system_error(ENOMEM);
 }
 
 Result<void> PosixFileSystem::remove_directory(const std::string& path) noexcept {
-  if (::rmdir(path.c_str()) != 0) return last_error();
+  const Place place = locate(path);
+  if (::unlinkat(place.directory, place.name, AT_REMOVEDIR) != 0) return last_error();
   return {};
 }
 
 Result<void> PosixFileSystem::sync_directory(const std::string& path) noexcept {
-  const Descriptor fd = open_descriptor(path, O_RDONLY | O_DIRECTORY);
+  const Descriptor fd = locate(path).open(O_RDONLY | O_DIRECTORY);
   if (!fd.valid()) return last_error();
   if (uninterrupted([&] { return port::sync_all(fd.get()); }) == 0) return {};
   if (!cannot_sync_directories(errno)) return last_error();
@@ -376,8 +420,10 @@ Result<std::vector<std::string>> PosixFileSystem::list(const std::string& path) 
   struct Closer {
     void operator()(DIR* d) const noexcept { ::closedir(d); }
   };
-  const std::unique_ptr<DIR, Closer> directory(::opendir(path.c_str()));
+  Descriptor fd = locate(path).open(O_RDONLY | O_DIRECTORY);
+  const std::unique_ptr<DIR, Closer> directory(fd.valid() ? ::fdopendir(fd.get()) : nullptr);
   if (!directory) return last_error();
+  fd.release();
   std::vector<std::string> names;
   for (;;) {
     errno = 0;
@@ -395,14 +441,14 @@ Result<std::vector<std::string>> PosixFileSystem::list(const std::string& path) 
 
 Result<bool> PosixFileSystem::exists(const std::string& path) noexcept {
   struct stat st {};
-  if (::stat(path.c_str(), &st) == 0) return true;
+  if (locate(path).stat(st) == 0) return true;
   if (errno == ENOENT || errno == ENOTDIR) return false;
   return {boost::system::in_place_error, last_error()};
 }
 
 Result<std::uint64_t> PosixFileSystem::file_size(const std::string& path) noexcept {
   struct stat st {};
-  if (::stat(path.c_str(), &st) != 0) return last_error();
+  if (locate(path).stat(st) != 0) return last_error();
   return static_cast<std::uint64_t>(st.st_size);
 }
 
@@ -410,11 +456,12 @@ Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path)
   std::unique_ptr<FileLock> directory;
   if (path.ends_with("/LOCK")) {
     // Some file systems, such as NFS, cannot lock a directory. There the file alone must do.
-    auto taken = take_lock(path.substr(0, path.rfind('/') + 1), O_RDONLY | O_DIRECTORY, nullptr);
+    const std::string parent = path.substr(0, path.rfind('/') + 1);
+    auto taken = take_lock(locate(parent).open(O_RDONLY | O_DIRECTORY), parent, nullptr);
     if (!taken && taken.error() == system_error(EWOULDBLOCK)) return taken;
     if (taken) directory = std::move(*taken);
   }
-  return take_lock(path, O_RDWR | O_CREAT, std::move(directory));
+  return take_lock(locate(path).open(O_RDWR | O_CREAT), path, std::move(directory));
 } catch (const std::bad_alloc&) {
   return system_error(ENOMEM);
 }

@@ -1,7 +1,11 @@
 #include "wal/port/paths.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "wal/port/files.h"
 
 namespace cairn::port {
 
@@ -33,6 +37,15 @@ std::string resolved_path(const std::string& path) {
 InputFile open_input(const std::string& path) {
   InputFile file(std::fopen(path.c_str(), "re"), std::fclose);
   if (file) std::setvbuf(file.get(), nullptr, _IONBF, 0);
+  return file;
+}
+
+InputFile open_output_stream(const std::string& path) {
+  const int descriptor = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NOCTTY);
+  if (descriptor < 0) return {nullptr, std::fclose};
+  suppress_sigpipe(descriptor);
+  InputFile file(::fdopen(descriptor, "w"), std::fclose);
+  file ? std::setvbuf(file.get(), nullptr, _IONBF, 0) : ::close(descriptor);
   return file;
 }
 

@@ -297,6 +297,12 @@ Result<std::uint64_t> PosixFileSystem::file_size(const std::string& path) noexce
   });
 }
 
+/// Windows neither moves nor removes a directory whose LOCK is held, so no handle is needed.
+Result<std::shared_ptr<const void>> PosixFileSystem::pin_directory(
+    const std::string& path) noexcept {
+  return FileSystem::pin_directory(path);
+}
+
 /// A held file named LOCK cannot be removed, and so neither can its directory.
 Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path) noexcept {
   return catching_bad_alloc([&]() -> Result<std::unique_ptr<FileLock>> {

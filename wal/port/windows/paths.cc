@@ -49,23 +49,36 @@ std::string resolved_path(const std::string& path) {
   return normal_path(path);
 }
 
-InputFile open_input(const std::string& path) {
+namespace {
+
+InputFile open_unbuffered(const std::string& path, bool writes) {
   InputFile file(nullptr, std::fclose);
-  Handle handle = open_handle(long_path(path), GENERIC_READ, OPEN_EXISTING, 0);
+  Handle handle =
+      open_handle(long_path(path), writes ? GENERIC_WRITE : GENERIC_READ, OPEN_EXISTING, 0);
   if (!handle) {
     errno = last_errno();
     return file;
   }
-  const int descriptor =
-      ::_open_osfhandle(reinterpret_cast<std::intptr_t>(handle.get()), _O_RDONLY | _O_NOINHERIT);
+  const int descriptor = ::_open_osfhandle(reinterpret_cast<std::intptr_t>(handle.get()),
+                                           (writes ? _O_WRONLY : _O_RDONLY) | _O_NOINHERIT);
   if (descriptor < 0) return file;
   (void)handle.release();  // The descriptor owns it now.
-  file.reset(::_fdopen(descriptor, "rb"));
+  file.reset(::_fdopen(descriptor, writes ? "wb" : "rb"));
   if (file)
     std::setvbuf(file.get(), nullptr, _IONBF, 0);
   else
     ::_close(descriptor);
   return file;
+}
+
+}  // namespace
+
+InputFile open_input(const std::string& path) {
+  return open_unbuffered(path, false);
+}
+
+InputFile open_output_stream(const std::string& path) {
+  return open_unbuffered(path, true);
 }
 
 std::optional<Volume> look_at_volume(const std::string& directory) {

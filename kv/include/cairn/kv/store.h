@@ -111,7 +111,8 @@ class Store : public KeyValue {
                                     const BackupOptions& options);
   /// Writes a backup to a file, which it replaces only once the new backup is whole and synced.
   /// Until then the bytes are in `file` + ".partial". It also fails with kDiskFull and kIo, and
-  /// with kLocked while another call writes that file.
+  /// with kLocked while another call writes that file. It follows a link, and streams into a pipe
+  /// or a device, for whose reader it waits.
   [[nodiscard]] Result<void> backup_to_file(const StringArg& file,
                                             const BackupOptions& options = {});
 
