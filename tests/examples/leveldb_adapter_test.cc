@@ -16,6 +16,7 @@
 #include <random>
 #include <vector>
 
+#include "kv/store/host/store_files.h"
 #include "kv/store/host/store_impl.h"
 #include "tests/kv/store/hanging_disk.h"
 
@@ -126,6 +127,16 @@ class Reports {
   std::condition_variable added_;
   std::string latest_;
 };
+
+/// Leaves only the reserve for deletes on a small disk, by a file that no flush gives back.
+void fill_disk_of(kv::Store& node) {
+  wal::FileSystem& disk = kv::files_of_store(node);
+  const std::uint64_t used = static_cast<wal::MemoryFileSystem&>(disk).used_bytes();
+  const std::string ballast((29U << 20) - used, 'b');
+  ASSERT_TRUE(disk.open("/ballast", wal::OpenMode::kCreate).value()->write_at(0, ballast));
+  const auto deadline = std::chrono::steady_clock::now() + 1min;
+  while (!node.status().disk.full) ASSERT_LT(std::chrono::steady_clock::now(), deadline);
+}
 
 /// Puts values that cannot be compressed until one fails, and returns that error.
 leveldb::Status fill(leveldb::DB& db) {
@@ -352,6 +363,38 @@ TEST_F(LeveldbAdapter, WithAllDisksFull_OrAtAQuota_WritesOnlyFail) {
   EXPECT_NE(fill(*db).ToString().find("disk_full"), std::string::npos);
   EXPECT_TRUE(db->Delete({}, "0").ok());
   EXPECT_EQ(losses_, 0);
+}
+
+TEST_F(LeveldbAdapter, WithAllDisksFull_ItOpensAndDeletes) {
+  kv::TestCluster cluster = small_disks_up_to(3);
+  ASSERT_TRUE(open_at(cluster.node(1)));
+  for (const std::uint64_t id : {1U, 2U, 3U}) fill_disk_of(cluster.node(id));
+  adapter_.wait = 10s;
+  for (const std::uint64_t id : {1U, 2U, 3U}) {
+    const Db db = open_at(cluster.node(id));
+    ASSERT_TRUE(db) << status_.ToString();
+    EXPECT_FALSE(db->Put({}, "key", "value").ok());
+    EXPECT_TRUE(db->Delete({}, "key").ok());
+  }
+}
+
+TEST_F(LeveldbAdapter, AStandbyWithAFullDisk_IsReported) {
+  kv::TestCluster cluster = small_disks_up_to(1);
+  Reports reports;
+  adapter_.on_replicas = [&](const leveldb::Status& replicas) { reports.add(replicas.ToString()); };
+  const Db db = open_at(cluster.node(2));
+  fill_disk_of(cluster.node(1));
+  EXPECT_TRUE(reports.tell("the disk of node 1 is full"));
+}
+
+TEST_F(LeveldbAdapter, DestroyDB_Fails_AndTheStoreStaysLocked) {
+  Db db = open_alone();
+  ASSERT_TRUE(db->Put({}, "key", "kept").ok());
+  EXPECT_FALSE(leveldb::DestroyDB(home_ + "/store", options_).ok());
+  EXPECT_EQ(kv::Store::open({.data_dir = home_ + "/store"}).error().code, kv::Errc::kLocked);
+  db.reset();
+  EXPECT_FALSE(leveldb::DestroyDB(home_ + "/store", options_).ok());
+  EXPECT_EQ(value_of(*open_alone(), "key"), "kept");
 }
 
 TEST_F(LeveldbAdapter, AStandby_IsToldWhatItWaitsFor_AndCanBeStopped) {

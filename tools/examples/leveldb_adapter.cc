@@ -75,7 +75,13 @@ std::string missing_replicas(const kv::Store& store) {
   const std::size_t nodes = std::max(store.options().cluster.size(), cluster.nodes.size());
   const auto wanted = static_cast<std::uint32_t>(std::min<std::size_t>(nodes, cluster.replicas));
   const auto enough = store.wait_for_replicas(wanted, 1ms);
-  return enough ? "" : enough.error().detail;
+  if (!enough) return enough.error().detail;
+  std::string full;
+  for (const kv::NodeView& node : cluster.nodes)
+    if (node.refuses_writes)
+      full += (full.empty() ? "the disk of node " : "; that of node ") + std::to_string(node.id) +
+              " is full or has failed";
+  return full;
 }
 
 /// Makes this program the only writer, and repeats its calls for as long as it is.
@@ -283,6 +289,9 @@ class Database final : public leveldb::DB {
       : owned_(std::move(store)), store_(*owned_), writer_(store_, std::move(options)) {}
 
   Status start(const leveldb::Options& options) {
+    // leveldb::DestroyDB would leave the keys and succeed. It fails at a folder of this name.
+    if (store_.options().storage != kv::Storage::kMemory)
+      (void)leveldb::Env::Default()->CreateDir(store_.options().data_dir + "/LOG.old");
     // A node that lacks a partition has no snapshots, which a standby should learn before it waits.
     if (const auto tried = store_.snapshot({.consistency = kv::Consistency::kEventual});
         !tried && tried.error() == Errc::kBadRequest)
@@ -296,7 +305,7 @@ class Database final : public leveldb::DB {
     if (*marker && (*marker)->value != kDestroyed)
       return options.error_if_exists ? Status::InvalidArgument(tag, "exists already")
                                      : writer_.finish_opening();
-    if (Status finished = *marker ? destroy() : Status::OK(); !finished.ok()) return finished;
+    if (Status finished = *marker ? remove_keys() : Status::OK(); !finished.ok()) return finished;
     if (!options.create_if_missing)
       return Status::InvalidArgument(tag, "is missing: set create_if_missing");
     const Status created = mark(kExists);
@@ -305,6 +314,11 @@ class Database final : public leveldb::DB {
 
   Status destroy() {
     if (Status marked = mark(kDestroyed); !marked.ok()) return marked;
+    return remove_keys();
+  }
+
+  /// It only deletes, so it works on a full disk too.
+  Status remove_keys() {
     for (std::optional<std::string> cursor = ""; cursor;) {
       const auto step = writer_.write([&](const kv::WriteOptions& with) {
         return store_.remove_prefix(prefix_, {.cursor = *cursor,

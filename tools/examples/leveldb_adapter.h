@@ -32,9 +32,10 @@ struct Options {
   /// It is told what open() waits for, such as a majority or the lock's holder, after a second and
   /// at each change. It runs on a thread of the adapter, and not after open() has returned.
   std::function<void(const std::string& reason)> on_waiting{};
-  /// It gets OK if all replicas work, and otherwise an error, since a standby may then be unable to
-  /// take over. It is called a second after open() began and at each change, on a thread of the
-  /// adapter, and must not delete the database. A store without a `peer` never calls it.
+  /// It gets OK if all replicas work and have room, and otherwise an error, since a standby may
+  /// then be unable to take over. It is called a second after open() began and at each change, on a
+  /// thread of the adapter, and must not delete the database. A store without a `peer` never calls
+  /// it.
   std::function<void(const leveldb::Status& replicas)> on_replicas{};
 };
 
@@ -50,7 +51,7 @@ leveldb::Status open(const leveldb::Options& options, kv::Store& store, Options 
                      leveldb::DB** db);
 
 /// Deletes the contents of a database that open() has returned, and then `db` itself. It replaces
-/// leveldb::DestroyDB, which would leave the keys. If it is cut off, the next open() finishes it.
+/// leveldb::DestroyDB, which fails. If it is cut off, the next open() finishes it.
 leveldb::Status destroy(leveldb::DB* db);
 
 }  // namespace cairn::leveldb_adapter

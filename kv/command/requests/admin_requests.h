@@ -292,6 +292,7 @@ struct FieldList<ClusterRequest> : FieldListOf<ClusterRequest> {
 template <>
 struct FieldList<NodeView> : FieldListOf<NodeView> {
   static constexpr std::string_view kName = "NodeView";
+  static constexpr std::size_t kLocalMembers = 1;  // refuses_writes
   static void list(auto& f, auto& x) {
     f(1, "id", x.id);
     f(2, "http", x.http);

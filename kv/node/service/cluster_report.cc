@@ -119,6 +119,7 @@ NodeView node_view(const Services& parts, NodeNumber id) {
     view.peer = options.peer;
     view.state = "self";
     view.stalled = parts.stalls.stalled();
+    view.refuses_writes = parts.disk.low() || parts.life.lacks_room();
     return view;
   }
   const auto facts = parts.links.all().find(id);
@@ -129,6 +130,9 @@ NodeView node_view(const Services& parts, NodeNumber id) {
     view.peer = facts->second.address;
   }
   view.stalled = parts.links.is_stalled(id);
+  const Fitness::Handicap handicap = parts.links.fitness(id).handicap;
+  view.refuses_writes =
+      handicap == Fitness::Handicap::kDiskNearlyFull || handicap == Fitness::Handicap::kCannotWrite;
   const bool up = parts.links.answers(id);
   view.state = facts != parts.links.all().end() && facts->second.refused ? "refused"
                : up                                                      ? "up"

@@ -42,14 +42,15 @@ struct PartitionView {
 struct NodeView {
   std::uint64_t id = 0;
   std::string http{}, peer{};
-  std::string state{};       // "self" "up" "down" "refused"
-  std::string membership{};  // "joining" "active" "leaving"
-  bool learner = false;      // holds data without a vote until it is promoted
-  std::string client{};      // address of the native protocol; empty if none or unknown
-  std::string etcd{};        // address of the etcd API; empty if none or unknown
-  std::string zone{};        // the zone used for replica placement; empty if none
-  bool vacated = false;      // The node stayed down, and other members have taken its replicas.
-  bool stalled = false;      // The node is up but makes no progress, as on a hung disk.
+  std::string state{};          // "self" "up" "down" "refused"
+  std::string membership{};     // "joining" "active" "leaving"
+  bool learner = false;         // holds data without a vote until it is promoted
+  std::string client{};         // address of the native protocol; empty if none or unknown
+  std::string etcd{};           // address of the etcd API; empty if none or unknown
+  std::string zone{};           // the zone used for replica placement; empty if none
+  bool vacated = false;         // The node stayed down, and other members have taken its replicas.
+  bool stalled = false;         // The node is up but makes no progress, as on a hung disk.
+  bool refuses_writes = false;  // Its disk is full or has failed. Only Store::cluster() sets it.
 };
 
 /// A move of keys from one partition to another.

@@ -62,7 +62,9 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
     if (auto refused = rule_(what, who)) return refused;
   if (who.kind == Caller::Kind::kPeer) return check_forwarded(what);
   if (auto refused = rights_.refuse(what, who)) return refused;
-  if (auto bad = check_leases_and_locks(what, runtime_.options(), disk_)) return bad;
+  if (auto bad = check_leases_and_locks(what, runtime_.options(), disk_,
+                                        who.kind == Caller::Kind::kProgram))
+    return bad;
   using Kind = Intent::Kind;
   switch (what.kind) {
     case Kind::kWrite:
@@ -128,7 +130,10 @@ std::optional<Error> Gate::check_forwarded(const Intent& what) {
   if (auto refused = refuse_changes(life_, membership_)) return refused;
   if (steers_handover(*what.command)) return std::nullopt;
   if (ends_transactions(*what.command)) return std::nullopt;  // Prepare reserved the space.
-  return take_space(is_lease_upkeep(*what.command) ? 0 : data_bytes_of(*what.command));
+  // The node that was asked for a lock has decided whether it may use the reserve for deletes.
+  const bool takes_lock = lease_kind_of(*what.command) == LeaseCommand::Kind::kAcquire;
+  return take_space(takes_lock || is_lease_upkeep(*what.command) ? 0
+                                                                 : data_bytes_of(*what.command));
 }
 
 std::optional<Error> Gate::check_entry(const Intent& what, std::uint64_t data,

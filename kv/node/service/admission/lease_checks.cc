@@ -81,7 +81,7 @@ std::optional<Error> check_room(const Request& request, bool adds, const DiskGua
 }  // namespace
 
 std::optional<Error> check_leases_and_locks(const Intent& what, const Options& limits,
-                                            const DiskGuard& disk) {
+                                            const DiskGuard& disk, bool is_own_program) {
   if (const Fence* const fence = fence_in(what)) {
     if (what.kind == Intent::Kind::kView)
       return Error(Errc::kBadRequest, "a snapshot takes no fence: give it to a get or a list");
@@ -94,7 +94,9 @@ std::optional<Error> check_leases_and_locks(const Intent& what, const Options& l
   }
   if (const auto* const lock = std::get_if<LockRequest>(what.request)) {
     if (auto bad = check_lock_request(*lock, limits)) return bad;
-    return check_room(*what.request, lock->action == LockRequest::Action::kAcquire, disk);
+    // The node's own program may need its lock in order to delete, and so to free the disk.
+    return check_room(*what.request,
+                      lock->action == LockRequest::Action::kAcquire && !is_own_program, disk);
   }
   return std::nullopt;
 }

@@ -12,6 +12,7 @@ namespace cairn::kv {
 
 /// Returns the refusal, if any.
 [[nodiscard]] std::optional<Error> check_leases_and_locks(const Intent& what, const Options& limits,
-                                                          const DiskGuard& disk);
+                                                          const DiskGuard& disk,
+                                                          bool is_own_program);
 
 }  // namespace cairn::kv
