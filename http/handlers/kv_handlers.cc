@@ -297,6 +297,8 @@ constexpr Parameter kLease{
 constexpr Parameter kTtl{.name = "ttl",
                          .type = Type::kTtl,
                          .help = "The key ends after this time, from 1 second to 30 days."};
+constexpr Parameter kKeepTtl{
+    .name = "keep_ttl", .type = Type::kFlag, .help = "A key that has a ttl or a lease keeps it."};
 constexpr Parameter kReverse{
     .name = "reverse", .type = Type::kFlag, .help = "Begin with the last key."};
 constexpr Parameter kKeysOnly{
@@ -340,8 +342,8 @@ std::vector<Route> kv_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteKey,
        .handler = put_item,
-       .parameters = {kKey, kPrevious, kLease, kTtl, kIfNoneMatch, kIfMatch, kIdempotencyKey,
-                      kAfterRevision, kFence},
+       .parameters = {kKey, kPrevious, kLease, kTtl, kKeepTtl, kIfNoneMatch, kIfMatch,
+                      kIdempotencyKey, kAfterRevision, kFence},
        .body = {RouteBody::Kind::kBytes},
        .answers = {{"The value is stored.", schema_as<PutShape>}},
        .errors = {Code::kRevisionMismatch, Code::kLeaseNotFound, Code::kCrossPartition,

@@ -71,7 +71,7 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
   if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
   if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
   if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
-  if (has.keep_ttl && kind != OpKind::kAdd) return "\"keep_ttl\" belongs to add";
+  if (has.keep_ttl && !put && kind != OpKind::kAdd) return "\"keep_ttl\" belongs to put and add";
   if (has.all && kind != OpKind::kRemovePrefix) return "\"all\" belongs to delete_prefix";
   if (has.lease && has.ttl) return "\"lease\" and \"ttl\" exclude each other";
   return nullptr;
@@ -242,10 +242,11 @@ class TxnReader {
       has.keep_ttl = true;
       op.keep_ttl = json_.boolean();
     } else {
-      json_.unknown(name,
-                    "an operation is put (with value, lease, ttl, prev), delete (with prev), get, "
-                    "list (with limit, start, end), add (with by, lease, ttl, keep_ttl) or "
-                    "delete_prefix (with all)");
+      json_.unknown(
+          name,
+          "an operation is put (with value, lease, ttl, keep_ttl, prev), delete (with "
+          "prev), get, list (with limit, start, end), add (with by, lease, ttl, keep_ttl) "
+          "or delete_prefix (with all)");
     }
   }
 

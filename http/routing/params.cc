@@ -249,6 +249,7 @@ Params::WriteTerms Params::write_terms(bool create) {
   if (create && !query_.empty()) {
     terms.options.ttl = ttl();
     terms.options.lease = lease();
+    terms.options.keep_ttl = flag("keep_ttl");
     if (terms.options.lease != 0 && terms.options.ttl.count() > 0)
       complain("the parameters lease and ttl exclude each other");
   }

@@ -109,11 +109,12 @@ CallPtr request_call(Request request) {
 
 bool fit_to_protocol(Call& call, std::uint16_t protocol) {
   if (!call.general) return protocol >= door::protocol_needed(call.request);
-  if (protocol >= kTaggedProtocol) return true;
+  if (protocol >= kKeepTtlProtocol) return true;
   // Decode the encoded request, because keep_first_member() may have cut GeneralRequest::request.
   std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
   const Result<Request> whole = request_from(bytes);
   if (!whole || protocol < first_protocol_of(*whole)) return false;
+  if (protocol >= kTaggedProtocol) return true;
   std::optional<std::string> positional = encode_positional(*whole);
   if (positional) bytes = std::move(*positional);
   return positional.has_value();

@@ -336,6 +336,8 @@ EngineResult<void> Applier::write_out() {
   if (auto done = database_.write(batch, applied); !done) return done;
   for (Group* group : touched_) {
     if (const auto source = group->handover_source.lock()) source->note(batch);
+    if (group->timers.count != 0)
+      group->timers.set_pace(group->record.lease_elapsed, groups_.clock_ms());
     group->publish();
     group->touched = false;
   }

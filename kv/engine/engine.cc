@@ -42,7 +42,10 @@ class EngineImpl final : public Engine {
         table_(options.metadata_table_bytes, secret),
         priors_(std::move(priors)),
         applier_(*database_, label_, table_, groups_, priors_, gaps_, counters_, options),
-        installs_(*database_, label_, groups_, priors_, schema_, options_) {}
+        installs_(*database_, label_, groups_, priors_, schema_, options_) {
+    groups_.lease_clock = options_.lease_clock;
+    groups_.lease_time_runs_on = options_.lease_time_runs_on;
+  }
   ~EngineImpl() override { drop_priors(); }
 
   void set_reader(wal::Executor* reader) { applier_.set_reader(reader); }
@@ -158,11 +161,11 @@ class EngineImpl final : public Engine {
                                                  std::uint32_t owned_in) const override {
     const Group* const known = groups_.find(group);
     if (known == nullptr) return EngineError::kNoGroup;
-    return read_newest_item(*database_, *known, key, owned_in);
+    return read_newest_item(*database_, groups_, *known, key, owned_in);
   }
 
   std::unique_ptr<EngineView> view(EngineView::Life life) const override {
-    return std::make_unique<SnapshotView>(*database_, gaps_, heads_, life);
+    return std::make_unique<SnapshotView>(*database_, groups_, gaps_, heads_, life);
   }
 
   LeaseReader leases() const override { return {*database_, groups_}; }

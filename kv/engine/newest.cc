@@ -17,8 +17,9 @@ std::uint64_t published_generation(const Group& group) {
 
 }  // namespace
 
-EngineResult<std::optional<Item>> read_newest_item(const Database& database, const Group& group,
-                                                   std::string_view key, std::uint32_t owned_in) {
+EngineResult<std::optional<Item>> read_newest_item(const Database& database, const Groups& groups,
+                                                   const Group& group, std::string_view key,
+                                                   std::uint32_t owned_in) {
   const PublishedOwnership& ownership = group.published.ownership;
   for (;;) {
     const std::uint64_t generation = published_generation(group);
@@ -29,7 +30,9 @@ EngineResult<std::optional<Item>> read_newest_item(const Database& database, con
     auto item = read_item_at(database, nullptr, group.id, generation, key);
     if (item && *item && (*item)->ttl.count() != 0) {
       const Moment newest;
-      const TtlCountdown ttls{database, newest, group.id, generation, group.timers.shown().now_ms};
+      const TtlCountdown ttls{
+          database, newest, group.id, generation,
+          groups.shown_time_ms(group.id, group.timers.shown().now_ms, groups.clock_ms())};
       if (auto done = ttls.apply_to(**item); !done) return done.error();
     }
     if (published_generation(group) == generation && ownership.epoch() == epoch) return item;

@@ -13,6 +13,7 @@ namespace cairn::kv {
 
 /// The next two functions implement Engine::get() and Engine::records().
 [[nodiscard]] EngineResult<std::optional<Item>> read_newest_item(const Database& database,
+                                                                 const Groups& groups,
                                                                  const Group& group,
                                                                  std::string_view key,
                                                                  std::uint32_t owned_in);

@@ -147,7 +147,8 @@ boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group
   const Moment frozen = moment();
   auto item = read_item_at(database_, frozen, group, record->generation, key);
   if (!item || !*item) return item;
-  const TtlCountdown ttls{database_, frozen, group, record->generation, record->lease_elapsed};
+  const TtlCountdown ttls{database_, frozen, group, record->generation,
+                          groups_.shown_time_ms(group, record->lease_elapsed, made_at_ms_)};
   if (auto done = ttls.apply_to(**item); !done) return done.error();
   return item;
 }
@@ -369,7 +370,8 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
     lasting_->park(std::move(kept));
   }
   if (range.revision != 0) return page;
-  const TtlCountdown ttls{database_, frozen, group, record.generation, record.lease_elapsed};
+  const TtlCountdown ttls{database_, frozen, group, record.generation,
+                          groups_.shown_time_ms(group, record.lease_elapsed, made_at_ms_)};
   if (auto done = ttls.apply_to(page.items); !done) return done.error();
   return page;
 }

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 
+#include "kv/engine/core/groups.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/engine.h"
@@ -30,8 +31,11 @@ class SnapshotView final : public EngineView {
     std::shared_ptr<Heads> heads_;
   };
 
-  SnapshotView(const Database& database, const LocalGaps& gaps, NewestHeads& newest, Life life)
+  SnapshotView(const Database& database, const Groups& groups, const LocalGaps& gaps,
+               NewestHeads& newest, Life life)
       : database_(database),
+        groups_(groups),
+        made_at_ms_(groups.clock_ms()),
         gaps_(gaps),
         brief_(life == Life::kBrief ? database.moment() : nullptr),
         lasting_(life == Life::kLasting ? database.lasting_moment() : nullptr),
@@ -91,6 +95,8 @@ class SnapshotView final : public EngineView {
                                   const Range& range, const Shown& shown) const;
 
   const Database& database_;
+  const Groups& groups_;
+  const std::uint64_t made_at_ms_;
   const LocalGaps& gaps_;
   const Moment brief_;  // One of these two is null.
   const std::shared_ptr<const LastingMoment> lasting_;

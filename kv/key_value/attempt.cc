@@ -24,18 +24,30 @@ bool expires(const auto& item_or_write) {
   return item_or_write.lease != 0 || item_or_write.ttl.count() != 0;
 }
 
-/// Returns what a key holds after a write. Only an add looks at `before`.
+bool keeps_lifetime(const TxnOp& write) {
+  return write.keep_ttl || (write.kind == TxnOp::Kind::kAdd && !expires(write));
+}
+
+/// Gives a write the lifetime with which it stands for itself and the `earlier` write of its key.
+void inherit_lifetime(const TxnOp& earlier, TxnOp& later) {
+  if (!keeps_lifetime(later)) return;
+  later.keep_ttl = earlier.keep_ttl || (later.keep_ttl && keeps_lifetime(earlier));
+  if (!expires(earlier)) return;
+  later.lease = earlier.lease;
+  later.ttl = earlier.ttl;
+}
+
+/// Returns what a key holds after a write. Only an add and `keep_ttl` look at `before`.
 Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<Item>& before) {
   if (write.kind == TxnOp::Kind::kRemove) return std::optional<Item>();
+  const bool keeps = keeps_lifetime(write) && before && expires(*before);
+  const LeaseId lease = keeps ? before->lease : write.lease;
   if (write.kind == TxnOp::Kind::kPut)
-    return std::optional(Item{.key = write.key, .value = write.value, .lease = write.lease});
+    return std::optional(Item{.key = write.key, .value = write.value, .lease = lease});
   Result<std::int64_t> sum = number_of(before);
   if (sum) sum = checked_sum(*sum, write.by);
   if (!sum) return sum.error();
-  const bool keeps = write.keep_ttl && before && expires(*before);
-  return std::optional(Item{.key = write.key,
-                            .value = std::to_string(*sum),
-                            .lease = keeps ? before->lease : write.lease});
+  return std::optional(Item{.key = write.key, .value = std::to_string(*sum), .lease = lease});
 }
 
 /// Adds guards on a listing's highest revision and its count. A key that was added or changed since
@@ -72,7 +84,8 @@ Result<std::int64_t> number_of(const std::optional<Item>& item) {
 Attempt::Lookup<std::optional<Item>> Attempt::get(std::string_view key) const {
   const auto written = writes_.find(key);
   const auto known = items_.find(key);
-  const bool replaced = written != writes_.end() && written->second.kind != TxnOp::Kind::kAdd;
+  const bool replaced = written != writes_.end() && written->second.kind != TxnOp::Kind::kAdd &&
+                        !written->second.keep_ttl;
   if (!replaced && known == items_.end()) return std::vector{TxnOp::get(std::string(key))};
   if (written == writes_.end()) return known->second;
   auto item = item_after(written->second, replaced ? std::nullopt : known->second);
@@ -159,27 +172,23 @@ void Attempt::learn_one(const TxnOp& read, TxnOpResult result) {
 
 Result<void> Attempt::write(TxnOp operation) {
   const auto earlier = writes_.find(operation.key);
-  if (operation.kind != TxnOp::Kind::kAdd || earlier == writes_.end()) {
-    TxnOp& place = writes_[operation.key];
-    place = std::move(operation);
-    return {};
+  if (earlier != writes_.end()) inherit_lifetime(earlier->second, operation);
+  if (earlier != writes_.end() && operation.kind == TxnOp::Kind::kAdd) {
+    const TxnOp& first = earlier->second;
+    if (first.kind == TxnOp::Kind::kAdd) {
+      const Result<std::int64_t> by = checked_sum(first.by, operation.by);
+      if (!by) return by.error();
+      operation.by = *by;
+    } else {
+      const auto sum = item_after(operation, *item_after(first, std::nullopt));
+      if (!sum) return sum.error();
+      operation.kind = TxnOp::Kind::kPut;
+      operation.by = 0;
+      operation.value = sum->value_or(Item()).value;
+    }
   }
-  TxnOp& merged = earlier->second;
-  if (expires(operation) && !(operation.keep_ttl && expires(merged))) {
-    merged.lease = operation.lease;
-    merged.ttl = operation.ttl;
-    merged.keep_ttl = merged.keep_ttl && operation.keep_ttl;
-  }
-  if (merged.kind == TxnOp::Kind::kAdd) {
-    const Result<std::int64_t> by = checked_sum(merged.by, operation.by);
-    if (!by) return by.error();
-    merged.by = *by;
-    return {};
-  }
-  auto sum = item_after(operation, *item_after(merged, std::nullopt));
-  if (!sum) return sum.error();
-  merged.kind = TxnOp::Kind::kPut;
-  merged.value = sum->value_or(Item()).value;
+  TxnOp& place = writes_[operation.key];
+  place = std::move(operation);
   return {};
 }
 

@@ -32,7 +32,7 @@ LeaseRequest about_lease(LeaseId lease, LeaseRequest::Action action) {
 }
 
 bool has_lifetime(const WriteOptions& options) {
-  return options.lease != 0 || options.ttl.count() != 0;
+  return options.lease != 0 || options.ttl.count() != 0 || options.keep_ttl;
 }
 
 bool puts_nothing(const WriteBatch& batch) {
@@ -40,7 +40,8 @@ bool puts_nothing(const WriteBatch& batch) {
 }
 
 Error lifetime_without_put() {
-  return Error(Errc::kBadRequest, "only a put takes a lease or a ttl: leave them out of a delete");
+  return Error(Errc::kBadRequest,
+               "only a put takes a lease, a ttl or keep_ttl: leave them out of a delete");
 }
 
 bool has_key_condition(const WriteOptions& options) {

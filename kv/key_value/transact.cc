@@ -28,7 +28,10 @@ struct Updater {
     return [self](Transaction& t) {
       const std::optional<Item> was = t.get(self->key);
       const auto& next = self->value = self->function(was ? &*was : nullptr);
-      if (next) t.put(self->key, *next);
+      if (!next) return;
+      // Only a key with a ttl gets `keep_ttl`, so that all other updates work below its level.
+      t.put(self->key, *next,
+            {.lease = was ? was->lease : 0, .keep_ttl = was && was->ttl.count() != 0});
     };
   }
 
@@ -73,7 +76,7 @@ Transaction& Transaction::put(StringViewArg key, StringViewArg value, Lifetime l
   TxnOp operation = TxnOp::put(std::string(key), std::string(value));
   operation.lease = lifetime.lease;
   operation.ttl = lifetime.ttl;
-  operation.keep_ttl = lifetime.keep_ttl;  // The commit refuses a put with keep_ttl.
+  operation.keep_ttl = lifetime.keep_ttl;
   run_.write(std::move(operation));
   return *this;
 }

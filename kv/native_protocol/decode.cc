@@ -131,6 +131,7 @@ const char* read_extras(wire::WriteExtras::Reader from, Command& to) {
     if (op.kind != Operation::Kind::kPut) continue;
     op.lease = from.getLease();
     op.ttl_ms = from.getTtlMs();
+    op.keep_ttl = from.getKeepTtl();
   }
   if (from.hasFence()) to.fence = fence_of(from.getFence());
   if (from.getHasRevisions()) {

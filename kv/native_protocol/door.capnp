@@ -126,6 +126,7 @@ struct WriteExtras {
   revisions @4 :List(UInt64);
   requirements @5 :List(Requirement);
   fence @6 :Fence;  # null: none
+  keepTtl @7 :Bool;  # since version 7
 }
 
 struct ReadExtras {

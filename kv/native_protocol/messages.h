@@ -19,7 +19,7 @@
 namespace cairn::kv::door {
 
 inline constexpr std::uint16_t kProtocolMin = 1;
-inline constexpr std::uint16_t kProtocolMax = 6;
+inline constexpr std::uint16_t kProtocolMax = 7;
 /// A whole answer: a page of 8 MiB and the item that went beyond it, with their keys.
 inline constexpr std::size_t kAnswerFrameBytesMax = net::kFrameBytesMax;
 inline constexpr std::size_t kHelloFrameBytesMax = 64u << 10;  // of a client nobody knows yet

@@ -110,6 +110,7 @@ cairn_library(kv_node
   hosting/replication/catch_up.cc
   hosting/maintenance/compaction.cc
   hosting/maintenance/garbage_manager.cc
+  hosting/replication/lease_time.cc
   hosting/replication/log_archive.cc
   hosting/replication/member_positions.cc
   hosting/maintenance/memory_budget.cc

@@ -19,8 +19,11 @@ await assert.rejects(client.put("k", "😀".slice(0, 1)), TypeError);
 await assert.rejects(client.add("k", 2 ** 60), RangeError);
 await assert.rejects(client.txn({ if: [], then: [{ delete: "k" }] }), TypeError);
 
-// An add can keep the ttl of its key.
+// An add and a put can keep the ttl of its key.
 for (const ttl of [600, 9000, undefined]) await client.add("window", 1, { ttl, keepTtl: true });
+await client.add("window", 1);
+await client.put("window", "5", { keepTtl: true });
+await client.transact(async (t) => t.put("window", "6", { keepTtl: true }));
 const { ttl: left } = await client.get("window");
 assert.ok(left > 500 && left <= 600, String(left));
 

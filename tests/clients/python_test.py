@@ -107,6 +107,13 @@ class Idioms(unittest.TestCase):
         self.assertEqual(sums, [1, 2, 3])
         self.assertTrue(500 < self.client.get("window").ttl <= 600)
 
+    def test_APlainAdd_AndAPutWithKeepTtl_KeepTheTtl(self):
+        self.client.put("kept", "1", ttl=600)
+        self.client.add("kept")
+        self.client.put("kept", "5", keep_ttl=True)
+        self.client.transact(lambda t: t.put("kept", "6", keep_ttl=True))
+        self.assertTrue(500 < self.client.get("kept").ttl <= 600)
+
     def test_EveryTime_MayBeATimedelta(self):
         long, short = timedelta(minutes=10, microseconds=1), timedelta(milliseconds=10)
         with cairn.Client(self.url, timeout=long, attempt_timeout=long) as client:

@@ -82,6 +82,7 @@ int put(const Context& context) {
   if (context.settings.given("lease")) target.with("lease", context.settings.text("lease"));
   if (context.settings.given("ttl"))
     target.with("ttl", time_parameter(context.settings.duration("ttl")));
+  if (context.settings.on("keep-ttl")) target.with_flag("keep_ttl");
   HttpRequest request = write_request("PUT", target.text(), std::move(*value));
   request.fields.emplace_back("Content-Type", "application/octet-stream");
   if (context.settings.on("if-absent")) request.fields.emplace_back("If-None-Match", "*");
@@ -421,7 +422,8 @@ Verb put_verb() {
            switch_flag("if-absent", "only if the key does not exist"), if_revision(),
            switch_flag("prev", "show the item as it was before"),
            text_flag("lease", "ID", "the key expires with this lease"),
-           time_flag("ttl", "", "the key expires after this time"), fence_flag()},
+           time_flag("ttl", "", "the key expires after this time"),
+           switch_flag("keep-ttl", "a key that has a ttl or a lease keeps it"), fence_flag()},
           put,
           true};
 }

@@ -17,6 +17,7 @@ enum class Marker {
   kTokenDate,         // a date by which tokens have expired, in decimal milliseconds since 1970
   kRecoveredBatches,  // how much of the log each boot has found
   kUnannouncedBoot,   // Identity::boot_name() of a boot that has sent no hello
+  kCountedSince,      // the cluster's id, and the date from which its closed time counts
 };
 
 /// Returns the marker's text, or nullopt if it is absent. Errors: kCorrupt, kNewerFormat and kIo.

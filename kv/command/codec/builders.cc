@@ -14,8 +14,8 @@ Command write_under(WriteOptions& options) {
 }
 
 Operation put_under(const WriteOptions& options, std::string key, std::string value) {
-  return {Operation::Kind::kPut, std::move(key), std::move(value), options.lease,
-          ttl_ms_of(options.ttl)};
+  return {Operation::Kind::kPut, std::move(key),         std::move(value),
+          options.lease,         ttl_ms_of(options.ttl), options.keep_ttl};
 }
 
 }  // namespace

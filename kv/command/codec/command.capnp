@@ -61,6 +61,7 @@ struct KeyAndRevision {
 struct Lifetime {
   lease @0 :UInt64;
   ttlMs @1 :UInt32;
+  keepTtl @2 :Bool;  # level 11; it takes a bit that was free
 }
 
 struct WriteIfIn {

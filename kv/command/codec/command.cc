@@ -35,6 +35,8 @@ bool operations_fit(const std::vector<Operation>& operations) {
   if (operations.size() > kCommandOperationsMax) return false;
   for (const Operation& operation : operations) {
     if (operation.key.empty() || operation.key.size() > kCommandKeyBytesMax) return false;
+    if (operation.keep_ttl && (operation.kind != Operation::Kind::kPut || operations.size() > 1))
+      return false;
     switch (operation.kind) {
       case Operation::Kind::kPut:
         if (operation.value_bytes().size() > kCommandValueBytesMax) return false;
@@ -211,6 +213,7 @@ bool read_operations(capnp::List<wire::Operation>::Reader list, std::vector<Oper
     operation.value_in_place = {};
     operation.lease = 0;
     operation.ttl_ms = 0;
+    operation.keep_ttl = false;
     switch (in.which()) {
       case wire::Operation::PUT:
         operation.kind = Operation::Kind::kPut;

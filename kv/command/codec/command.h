@@ -45,6 +45,7 @@ struct Operation {
   std::string value;
   LeaseId lease = 0;         // kPut: the item ends with this lease
   std::uint32_t ttl_ms = 0;  // kPut: the item ends after this time
+  bool keep_ttl = false;     // kPut, as the only operation of a kWrite: see WriteOptions
   /// Takes the place of `value` after decoding with Values::kInPlace.
   std::string_view value_in_place{};
 
@@ -139,10 +140,14 @@ struct Command {
   return op.kind == TxnOp::Kind::kAdd && (op.lease != 0 || op.ttl.count() != 0);
 }
 
-/// Says whether the command has a fence, requirements, or a put with a lease or a time to live.
+[[nodiscard]] inline bool is_put_keeping_ttl(const TxnOp& op) {
+  return op.kind == TxnOp::Kind::kPut && op.keep_ttl;
+}
+
+/// Says whether the command has a fence, requirements, or a put that says how its key expires.
 [[nodiscard]] inline bool is_extended(const Command& command) {
   for (const Operation& operation : command.operations)
-    if (operation.lease != 0 || operation.ttl_ms != 0) return true;
+    if (operation.lease != 0 || operation.ttl_ms != 0 || operation.keep_ttl) return true;
   return command.fence || !command.requirements.empty();
 }
 
@@ -159,7 +164,14 @@ template <class AnyTxn>
          std::ranges::any_of(txn.otherwise, adds_with_lifetime);
 }
 
+template <class AnyTxn>
+[[nodiscard]] bool has_put_keeping_ttl(const AnyTxn& txn) {
+  return std::ranges::any_of(txn.then, is_put_keeping_ttl) ||
+         std::ranges::any_of(txn.otherwise, is_put_keeping_ttl);
+}
+
 [[nodiscard]] inline FeatureLevel level_of(const TxnBody& txn) {
+  if (has_put_keeping_ttl(txn)) return kPutKeepsTtlLevel;
   if (std::ranges::any_of(txn.then, &TxnOp::keep_ttl) ||
       std::ranges::any_of(txn.otherwise, &TxnOp::keep_ttl))
     return kKeepTtlLevel;
@@ -176,6 +188,8 @@ template <class AnyTxn>
   const FeatureLevel least = command.decide.empty() ? kFirstLevel : kSpanningLevel;
   if (command.kind == CommandKind::kTxn)
     return std::max({command.level, least, level_of(command.txn)});
+  if (!command.operations.empty() && command.operations.front().keep_ttl)
+    return std::max(command.level, kPutKeepsTtlLevel);
   if (has_bounds(command.bounds)) return std::max(command.level, kPrefixBoundsLevel);
   if (least != kFirstLevel) return std::max(command.level, least);
   if (is_extended(command)) return std::max(command.level, kCoordinationLevel);

@@ -55,6 +55,7 @@ Command::Body::Builder write_extensions(const kv::Command& command, Extended::Bu
   for (capnp::uint i = 0; i < lifetimes.size(); ++i) {
     lifetimes[i].setLease(command.operations[i].lease);
     lifetimes[i].setTtlMs(command.operations[i].ttl_ms);
+    lifetimes[i].setKeepTtl(command.operations[i].keep_ttl);
   }
   return out.initInner().getBody();
 }
@@ -73,6 +74,7 @@ bool read_extensions(Extended::Reader in, kv::Command& command) {
   for (capnp::uint i = 0; i < lifetimes.size(); ++i) {
     command.operations[i].lease = lifetimes[i].getLease();
     command.operations[i].ttl_ms = lifetimes[i].getTtlMs();
+    command.operations[i].keep_ttl = lifetimes[i].getKeepTtl();
   }
   return is_extended(command);  // Refuse an empty wrapper: each value has one byte form.
 }

@@ -16,7 +16,7 @@ inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 inline constexpr FeatureLevel kCoordinationLevel = 3;
 /// Adds users, roles, tokens and quotas.
 inline constexpr FeatureLevel kAccessLevel = 4;
-/// kv/FORMAT.md lists what levels 5 to 10 add. Code uses an alias for each feature, defined below
+/// kv/FORMAT.md lists what levels 5 to 11 add. Code uses an alias for each feature, defined below
 /// or beside the feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
@@ -24,6 +24,7 @@ inline constexpr FeatureLevel kSeventhLevel = 7;
 inline constexpr FeatureLevel kEighthLevel = 8;
 inline constexpr FeatureLevel kNinthLevel = 9;
 inline constexpr FeatureLevel kTenthLevel = 10;
+inline constexpr FeatureLevel kEleventhLevel = 11;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -77,8 +78,10 @@ inline constexpr FeatureLevel kKeepTtlLevel = kEighthLevel;
 inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
 /// A peer's scan may have a delimiter.
 inline constexpr FeatureLevel kFoldersLevel = kNinthLevel;
+/// A put may keep the expiry of its key.
+inline constexpr FeatureLevel kPutKeepsTtlLevel = kEleventhLevel;
 
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kTenthLevel;
+inline constexpr FeatureLevel kNewestLevel = kEleventhLevel;
 
 }  // namespace cairn::kv

@@ -43,7 +43,7 @@ void visit_branch(const std::vector<TxnOp>& operations, TxnPart part, const KeyU
   using Kind = TxnOp::Kind;
   std::uint64_t hidden = 0;  // keys that the branch has removed, which a list must skip
   for (const TxnOp& op : operations) {
-    const bool reads = only_reads(op) || op.kind == Kind::kAdd || op.return_previous;
+    const bool reads = only_reads(op) || op.kind == Kind::kAdd || op.return_previous || op.keep_ttl;
     KeyUse use{.key = op.key,
                .read_bytes = reads ? kWholeValue : 0,
                .writes = !only_reads(op),

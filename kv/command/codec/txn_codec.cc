@@ -48,7 +48,7 @@ bool compare_fits(const Compare& compare) {
 bool txn_op_fits(const TxnOp& op) {
   using Kind = TxnOp::Kind;
   if (op.kind > Kind::kRemovePrefix || op.key.size() > kCommandKeyBytesMax) return false;
-  if (op.keep_ttl && op.kind != Kind::kAdd) return false;
+  if (op.keep_ttl && op.kind != Kind::kAdd && op.kind != Kind::kPut) return false;
   if (op.kind == Kind::kList) return op.limit >= 1 && op.limit <= kTxnVisitsMax && bounds_fit(op);
   if (has_bounds(op)) return false;
   if (op.kind == Kind::kRemovePrefix) return true;

@@ -59,6 +59,8 @@ struct RoutingKey {
 /// Versions of the native protocol. The last has the tagged wire form, so new requests and fields
 /// need no further version.
 inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTaggedProtocol = 4;
+/// From this version on, a put may have `keep_ttl`.
+inline constexpr std::uint16_t kKeepTtlProtocol = 7;
 
 /// Returns the request's name, such as "txn", as shown in lists of slow requests.
 [[nodiscard]] const char* name_of(const Request& request);

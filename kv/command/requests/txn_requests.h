@@ -119,6 +119,7 @@ struct RequestTraits<Txn> {
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
   static std::uint16_t first_protocol(const Asked& x) {
+    if (has_put_keeping_ttl(x)) return kKeepTtlProtocol;
     return needs_fifth_level(x) ? kTaggedProtocol : kRequestsProtocol;
   }
   static Effect effect(const Asked& x) {

@@ -2,8 +2,10 @@
 // and the few numbers that readers on other threads need.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -11,6 +13,7 @@
 #include <shared_mutex>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kv/engine/core/holding_ledger.h"
@@ -146,6 +149,23 @@ struct Group {
 /// one that was dropped: it is kept aside.
 class Groups {
  public:
+  /// These two are the fields of EngineOptions, and are set before the first group is added.
+  std::function<std::uint64_t()> lease_clock;
+  bool lease_time_runs_on = false;
+
+  [[nodiscard]] std::uint64_t clock_ms() const { return lease_clock ? lease_clock() : 0; }
+  /// Returns the lease time that a read at `at_ms` shows, if its state has `applied_ms`.
+  [[nodiscard]] std::uint64_t shown_time_ms(raft::GroupId id, std::uint64_t applied_ms,
+                                            std::uint64_t at_ms) const {
+    // A leader adds an entry more often than this. Without a leader, lease time stands still.
+    constexpr std::uint64_t kAheadMsMax = 1000;
+    const Group* const group = lease_clock ? find(id) : nullptr;
+    const std::int64_t estimate = group != nullptr ? group->timers.time_at(at_ms) : 0;
+    if (std::cmp_less(estimate, applied_ms)) return applied_ms;
+    const auto present_ms = static_cast<std::uint64_t>(estimate);
+    return lease_time_runs_on ? present_ms : std::min(present_ms, applied_ms + kAheadMsMax);
+  }
+
   Group* find(raft::GroupId id) const {
     if (id < by_id_.size()) return by_id_[id].load(std::memory_order_acquire);
     const std::shared_lock lock(mutex_);

@@ -31,7 +31,16 @@ class Timers {
       if ((changed_ & 1) != 0) shown_changes_[bucket].fetch_add(1, std::memory_order_release);
   }
 
+  /// Notes that lease time was `now_ms` when EngineOptions::lease_clock showed `clock_ms`.
+  void set_pace(std::uint64_t now_ms, std::uint64_t clock_ms) {
+    lead_ms_.store(static_cast<std::int64_t>(now_ms - clock_ms), std::memory_order_relaxed);
+  }
+
   // Any thread may use the following.
+  /// Estimates the lease time at `clock_ms`. It is negative before the first set_pace().
+  [[nodiscard]] std::int64_t time_at(std::uint64_t clock_ms) const {
+    return static_cast<std::int64_t>(clock_ms) + lead_ms_.load(std::memory_order_relaxed);
+  }
   struct Shown {
     std::uint64_t now_ms = 0;  // the lease time that is applied
     std::uint32_t count = 0;
@@ -53,6 +62,7 @@ class Timers {
 
   std::uint64_t changed_ = 0;  // a bit for each bucket
   std::atomic<std::uint64_t> shown_now_ms_{0}, shown_earliest_ms_{0};
+  std::atomic<std::int64_t> lead_ms_{INT64_MIN};
   std::atomic<std::uint32_t> shown_count_{0};
   std::array<std::atomic<std::uint32_t>, kBuckets> shown_changes_{};
 };

@@ -58,8 +58,9 @@ class Items final : public Table {
       return true;
     if (next->kind == CommandKind::kTxn) return txn_reads_batch(next->txn, group_, items);
     if (is_range_txn(*next)) return true;
-    if (!next->return_previous || next->operations.empty()) return false;
-    return items.maybe_unwritten(group_, next->operations.front().key);
+    if (next->operations.empty()) return false;
+    const Operation& first = next->operations.front();
+    return (next->return_previous || first.keep_ttl) && items.maybe_unwritten(group_, first.key);
   }
 
   EngineResult<void> take_copy(Applying& entry, const CopiedRecord& record,
@@ -103,7 +104,7 @@ Answer mismatch_with(Revision current) {
 }
 
 /// Returns the refusal of a write whose requirements do not hold or whose lease is gone.
-EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry) {
+EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry, bool keeps_lifetime) {
   const Command& command = entry.command;
   for (std::size_t i = 0; i < command.requirements.size(); ++i) {
     const auto known = entry.items.look_up(entry.group, command.requirements[i].key);
@@ -116,7 +117,7 @@ EngineResult<std::optional<Answer>> extensions_refusal(Applying& entry) {
   }
   LeaseId checked = 0;
   for (const Operation& operation : command.operations) {
-    if (operation.lease == 0 || operation.lease == checked) continue;
+    if (keeps_lifetime || operation.lease == 0 || operation.lease == checked) continue;
     const auto refusal = check_lease(entry, operation.lease);
     if (!refusal) return refusal.error();
     if (*refusal) return std::optional(refused_with(**refusal));
@@ -134,8 +135,18 @@ EngineResult<Answer> Items::write(Applying& entry) {
   const bool was_present = (*known)->present();
   const Revision was_revision = was_present ? (*known)->mod_revision : 0;
   if (!command.condition.holds(was_revision)) return mismatch_with(was_revision);
+  std::optional<Item> previous;
+  if ((command.return_previous || first.keep_ttl) && was_present) {
+    EngineResult<Item> stored = entry.items.read_item(group_, first.key);
+    if (!stored) return stored.error();
+    if (auto done = count_down_ttl(entry, *stored); !done) return done.error();
+    previous = std::move(*stored);
+  }
+  std::optional<KeyLifetime> kept;
+  if (first.keep_ttl && previous && lifetime_word(*previous) != 0)
+    kept = KeyLifetime{previous->lease, ttl_ms_of(previous->ttl), true};
   if (command.level >= kCoordinationLevel) {
-    auto refusal = extensions_refusal(entry);
+    auto refusal = extensions_refusal(entry, kept.has_value());
     if (!refusal) return refusal.error();
     if (*refusal) return std::move(**refusal);
   }
@@ -145,20 +156,16 @@ EngineResult<Answer> Items::write(Applying& entry) {
     if (*refusal) return std::move(**refusal);
   }
   Answer answer = entry.applied();
-  if (command.return_previous && was_present) {
-    EngineResult<Item> previous = entry.items.read_item(group_, first.key);
-    if (!previous) return previous.error();
-    if (auto done = count_down_ttl(entry, *previous); !done) return done.error();
-    answer.previous = std::move(*previous);
-  }
+  if (command.return_previous) answer.previous = std::move(previous);
   for (const Operation& operation : command.operations) {
     if (&operation != &first) {
       known = entry.items.look_up(group_, operation.key);
       if (!known) return known.error();
     }
     if (operation.kind == Operation::Kind::kPut) {
-      const auto put = put_item(entry, operation.key, operation.value_bytes(),
-                                {operation.lease, operation.ttl_ms}, **known);
+      const auto put =
+          put_item(entry, operation.key, operation.value_bytes(),
+                   kept.value_or(KeyLifetime{operation.lease, operation.ttl_ms}), **known);
       if (!put) return put.error();
       if (&operation == &first) {
         answer.created = !was_present;

@@ -49,10 +49,14 @@ struct FrozenGroup {
   }
 };
 
-EngineResult<FrozenGroup> freeze_group(const Database& database, raft::GroupId group) {
+EngineResult<FrozenGroup> freeze_group(const Database& database, const Groups& groups,
+                                       raft::GroupId group) {
   const Moment moment = database.moment();
-  const EngineResult<GroupRecord> head = read_group(database, moment, group);
+  EngineResult<GroupRecord> head = read_group(database, moment, group);
   if (!head) return head.error();
+  // Partitions act on each other's reports, so an estimate serves only if time cannot have paused.
+  if (groups.lease_time_runs_on)
+    head->lease_elapsed = groups.shown_time_ms(group, head->lease_elapsed, groups.clock_ms());
   const EngineResult<OwnershipPtr> ownership = read_ownership(database, moment, group, *head);
   if (!ownership) return ownership.error();
   return FrozenGroup{database, moment, group, *head, *ownership};
@@ -145,7 +149,7 @@ std::uint32_t LeaseReader::changes_of(raft::GroupId group, std::string_view lock
 
 boost::system::result<LeaseReport> LeaseReader::lease(raft::GroupId group, LeaseId id,
                                                       std::size_t keys_max) const {
-  const auto frozen = freeze_group(database_, group);
+  const auto frozen = freeze_group(database_, groups_, group);
   if (!frozen) return frozen.error();
   const auto record = frozen->read<LeaseRecord>(numbered_key(id));
   if (!record) return record.error();
@@ -158,7 +162,7 @@ boost::system::result<LeaseReport> LeaseReader::lease(raft::GroupId group, Lease
 
 boost::system::result<LeaseReport> LeaseReader::lock(raft::GroupId group,
                                                      std::string_view name) const {
-  const auto frozen = freeze_group(database_, group);
+  const auto frozen = freeze_group(database_, groups_, group);
   if (!frozen) return frozen.error();
   if (!frozen->owns(name)) return EngineError::kMoved;
   const auto record = frozen->read<LockRecord>(name);
@@ -170,7 +174,7 @@ boost::system::result<LeaseReport> LeaseReader::lock(raft::GroupId group,
 
 boost::system::result<LeaseList> LeaseReader::list(raft::GroupId group,
                                                    const LeaseListRequest& asked) const {
-  const auto frozen = freeze_group(database_, group);
+  const auto frozen = freeze_group(database_, groups_, group);
   if (!frozen) return frozen.error();
   LeaseList list{.revision = frozen->head.last_revision};
   const auto wants = [&asked](std::string_view /*id*/, const LeaseRecord& lease) {
@@ -193,7 +197,7 @@ boost::system::result<LeaseList> LeaseReader::list(raft::GroupId group,
 
 boost::system::result<LockList> LeaseReader::list(raft::GroupId group,
                                                   const LockListRequest& asked) const {
-  const auto frozen = freeze_group(database_, group);
+  const auto frozen = freeze_group(database_, groups_, group);
   if (!frozen) return frozen.error();
   if (frozen->ownership && frozen->ownership->frozen()) return EngineError::kMoved;
   LockList list{.revision = frozen->head.last_revision};

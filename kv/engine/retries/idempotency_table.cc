@@ -59,6 +59,7 @@ void append_extensions(std::string& form, const Command& command) {
   for (const Operation& operation : command.operations) {
     append_le(form, operation.lease);
     append_le(form, operation.ttl_ms);
+    if (operation.keep_ttl) form += "keep_ttl";
   }
   append_le(form, static_cast<std::uint32_t>(command.requirements.size()));
   for (const auto& [key, revision] : command.requirements) {

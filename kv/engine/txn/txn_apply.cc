@@ -88,8 +88,8 @@ bool txn_reads_batch(const TxnBody& txn, const Group& group, ItemStore& items) {
   };
   const auto operation_reads = [&](const TxnOp& op) {
     if (has_prefix(op)) return true;
-    const bool needs_value =
-        op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kAdd || op.return_previous;
+    const bool needs_value = op.kind == TxnOp::Kind::kGet || op.kind == TxnOp::Kind::kAdd ||
+                             op.return_previous || op.keep_ttl;
     return needs_value && items.maybe_unwritten(group, op.key);
   };
   if (std::ranges::any_of(txn.conditions, condition_reads)) return true;

@@ -59,7 +59,9 @@ class TxnPlanner {
   /// Returns the item that the write produces, or nullopt for a removal.
   [[nodiscard]] std::optional<Item> item_after(const PlannedWrite& write) const;
   TxnOpResult carry_out(const TxnOp& op);
-  void put(PlannedWrite write, const KeyStamps& before, TxnOpResult& result);
+  /// `stored` is the key's item, which only an operation with `keep_ttl` must supply.
+  void put(const TxnOp& op, std::string_view value, const std::optional<Item>& stored,
+           TxnOpResult& result);
   void add(const TxnOp& op, TxnOpResult& result);
   void list(const TxnOp& op, TxnOpResult& result);
   void remove_prefix(const TxnOp& op, TxnOpResult& result);
@@ -177,9 +179,9 @@ TxnOpResult TxnPlanner::carry_out(const TxnOp& op) {
   TxnOpResult result{.kind = op.kind};
   switch (op.kind) {
     case TxnOp::Kind::kPut:
-      if (op.return_previous) result.item = stored_item(op.key);
-      put({.key = op.key, .value = op.value, .lease = op.lease, .ttl_ms = ttl_ms_of(op.ttl)},
-          stamps(op.key), result);
+      if (op.return_previous || op.keep_ttl) result.item = stored_item(op.key);
+      put(op, op.value, result.item, result);
+      if (!op.return_previous) result.item.reset();
       break;
     case TxnOp::Kind::kRemove:
       if (op.return_previous) result.item = stored_item(op.key);
@@ -205,7 +207,15 @@ TxnOpResult TxnPlanner::carry_out(const TxnOp& op) {
   return result;
 }
 
-void TxnPlanner::put(PlannedWrite write, const KeyStamps& before, TxnOpResult& result) {
+void TxnPlanner::put(const TxnOp& op, std::string_view value, const std::optional<Item>& stored,
+                     TxnOpResult& result) {
+  const bool keeps = op.keep_ttl && stored && lifetime_word(*stored) != 0;
+  PlannedWrite write{.key = op.key,
+                     .value = value,
+                     .lease = keeps ? stored->lease : op.lease,
+                     .ttl_ms = ttl_ms_of(keeps ? stored->ttl : op.ttl),
+                     .keeps_lifetime = keeps};
+  const KeyStamps before = stored ? stamps_of(*stored) : stamps(op.key);
   write.after = {before.version != 0 ? before.create_revision : revision_, revision_,
                  before.version + 1};
   write.operation = member_;
@@ -218,13 +228,7 @@ void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
   const std::int64_t number = item ? number_in(*item) : 0;
   if (stopped()) return;
   if (add_overflows(number, op.by, result.number)) return refuse(Errc::kOutOfRange);
-  const bool keeps = op.keep_ttl && item && lifetime_word(*item) != 0;
-  put({.key = op.key,
-       .value = plan_.texts.emplace_front(std::to_string(result.number)),
-       .lease = keeps ? item->lease : op.lease,
-       .ttl_ms = ttl_ms_of(keeps ? item->ttl : op.ttl),
-       .keeps_lifetime = keeps},
-      item ? stamps_of(*item) : KeyStamps(), result);
+  put(op, plan_.texts.emplace_front(std::to_string(result.number)), item, result);
 }
 
 /// Merges the stored items with the writes of the branch so far.

@@ -94,7 +94,7 @@ struct NodeParts {
   FeatureLevels levels = FeatureLevels(
       runtime.self(), runtime.options().feature_level, membership.record(),
       std::bind_front(&PeerLinks::is_connected, &links), *runtime.seams().clock, runtime.lines());
-  Router router{membership, routes, replicas, links, requests, levels};
+  Router router{life, membership, routes, replicas, links, requests, levels};
   MapWaits map_waits{runtime, routes};
   Forwarder forwarder{runtime, router};
   Reads reads{runtime, requests, router, replicas, storage, life, runtime.options().memory_bytes};
@@ -128,8 +128,8 @@ struct NodeParts {
   RecordManager records{life,     runtime, membership, routes, refusals,        directory, storage,
                         replicas, links,   damage,     gossip, replica_manager, levels};
   LeaderTransfers transfers{runtime, membership, routes.map(), replicas, links, states};
-  AdminService admin_service{life,   membership,      routes,  replicas, links,
-                             gossip, replica_manager, records, transfers};
+  AdminService admin_service{life,    membership, routes,  replicas, links, gossip, replica_manager,
+                             records, transfers,  runtime, directory};
   AdminCalls admin{runtime,  life,   membership, routes.map(), replicas,
                    requests, router, levels,     admin_service};
   LeaderBalance balance{runtime,      ticker,   membership, routes.map(), replicas, links,

@@ -103,6 +103,7 @@ void announce_sizes(NodeParts& parts) {
 void reconcile_groups(NodeParts& parts) {
   if (parts.life.withdrawn() || parts.life.lacks_room()) return;
   parts.records.reconcile();
+  parts.admission.add_listed_nodes();
   for (const auto& [group, replica] : parts.replicas)
     if (replica->serves()) parts.reconciler.step(*replica);
   if (!parts.stalls.is_suspect()) parts.balance.ask_to_lead();

@@ -378,6 +378,10 @@ Result<bool> Node::has_started() const {
   return kv::has_started(*parts_);
 }
 
+void Node::expire_overdue(Callback<void> done) {
+  parts_->lease_expiry.catch_up(parts_->runtime.now(), [done = std::move(done)] { done({}); });
+}
+
 ClusterView Node::cluster(Caller who) const {
   return may_inspect(who) ? report_cluster(*parts_) : ClusterView();
 }

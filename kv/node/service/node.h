@@ -111,6 +111,8 @@ class Node {
   [[nodiscard]] std::vector<std::string> not_ready_reasons(Caller who = {}) const;
   /// Says whether a standalone node has finished starting, even if not ready. Fails after a fault.
   [[nodiscard]] Result<bool> has_started() const;
+  /// Calls `done` once what is due now has expired, or the log turns out to take no entries.
+  void expire_overdue(Callback<void> done);
   [[nodiscard]] ClusterView cluster(Caller who = {}) const;
   /// Returns the gate's refusal if the caller lacks `permission`. Request observers see this check.
   [[nodiscard]] std::optional<Error> permits(Permission permission, const Caller& who) const;

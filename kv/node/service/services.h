@@ -87,7 +87,7 @@ struct Services : NodeParts {
   LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};
   LeaseBranches lease_branches{runtime, routes, levels, lease_calls};
   LeaseExpiry lease_expiry{life, runtime, storage, replicas, driver, lease_branches, pacer};
-  KeepAlives keep_alives{runtime, lease_calls};
+  KeepAlives keep_alives{runtime, router, lease_calls};
   LeaseService leases{runtime, ticker, routes, lease_calls, keep_alives, lease_branches};
   LockWaiters lock_waiters{runtime, storage, reads, map_waits};
   LockService locks{runtime, ticker, routes, map_waits, lease_calls, lock_waiters};

@@ -134,6 +134,7 @@ Result<void> open_data(Services& parts) {
     if (auto rebuilt = rebuild_engine(parts, opened.error().detail); !rebuilt) return rebuilt;
   }
   if (auto recovered = parts.replica_manager.recover(); !recovered) return recovered;
+  parts.driver.lease_time().recall(identity.founding().cluster_id);
   parts.life.begin_running();
   return {};
 }

@@ -217,7 +217,7 @@ std::vector<std::string> report_not_ready(const Services& parts) {
     if (is_spare(parts, group) || is_moving_here(parts, group)) continue;
     const std::string name = parts.routes.map().group_name(group);
     if (known_leader(parts.router, *r) == raft::kNobody)
-      reasons.push_back(name + " has no leader");
+      reasons.push_back(name + (parts.links.networked() ? " has no leader" : " does not serve"));
     else if (!r->caught_up() && !parts.router.left_behind(group))
       reasons.push_back(name + " has not caught up");
   }

@@ -1,6 +1,7 @@
 #include "kv/node/service/tick_schedule.h"
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <tuple>
 #include <utility>
@@ -23,6 +24,8 @@ constexpr std::uint64_t kTicksPerIdleLook = 800;  // between disk and directory 
 constexpr std::uint64_t kTicksPerGossip = 100;
 constexpr std::uint64_t kTicksPerDiskLook = 5;
 constexpr std::uint64_t kTicksPerDirectoryLook = 40;
+/// A tick that is later than this shows that the process did not run.
+constexpr Micros kPauseMin = std::chrono::milliseconds{250};
 
 std::uint64_t ticks_per_beat(const Options& options) {
   return std::max<std::uint64_t>(1, options.heartbeat / Ticks::kLength);
@@ -42,8 +45,8 @@ auto parts_with_deadlines(Services& parts) {
 }
 
 /// Ends or repeats the requests that have waited too long.
-void expire_calls(Services& parts) {
-  expire_replica_calls(parts);
+void expire_calls(Services& parts, bool was_paused) {
+  if (!was_paused) expire_replica_calls(parts);
   parts.runtime.waits().tick(parts.runtime.now());
   std::apply([](auto&... part) { (part.tick(), ...); }, parts_with_deadlines(parts));
 }
@@ -100,10 +103,16 @@ void TickSchedule::tick() {
   tick_raft(parts_);
   if (life.running() && parts_.links.networked() && comes(ticks_per_beat(parts_.runtime.options())))
     send_heartbeats(parts_);
-  if (comes(kTicksPerExpiry)) expire_calls(parts_);
+  // After a breakpoint or a suspend, the calls of a node without peers get back the time that they
+  // lost. Nothing else can have happened to them, and there is no other node to ask.
+  if (const Micros late = parts_.ticker.lateness(); late > kPauseMin && !parts_.links.networked())
+    deadlines_rest_until_ =
+        parts_.runtime.now() + std::min<Micros>(late, parts_.runtime.options().timeout);
+  const bool was_paused = parts_.runtime.now() < deadlines_rest_until_;
+  if (comes(kTicksPerExpiry)) expire_calls(parts_, was_paused);
   if (comes(kTicksPerLeaseLook)) {
     parts_.lease_expiry.tick();
-    parts_.keep_alives.tick();
+    if (!was_paused) parts_.keep_alives.tick();
   }
   // Check the disk less often after skipped ticks, since an idle node has written nothing.
   const std::uint64_t look = now - before > 1 ? kTicksPerUpkeep : kTicksPerDiskLook;

@@ -20,6 +20,7 @@ class TickSchedule final : private Ticker::Sleeper {
 
   Services& parts_;
   Shutdown& shutdown_;
+  Micros deadlines_rest_until_{0};  // after a pause of a node without peers
   std::uint64_t last_tick_ = 0;
 };
 

@@ -240,7 +240,7 @@ void Model::write(raft::Index index, const Stamp& stamp, const Command& command,
         set(o.key, index, std::nullopt);
       }
     } else {
-      Item item = item_after_put(before, o.key, o.value, stamp.revision, o.lease);
+      Item item = item_after_put(before, o.key, o.value, stamp.revision, o.lease, o.keep_ttl);
       if (first && answer.version != 0 &&
           (answer.version != item.version || answer.created != (before == nullptr))) {
         fail(index, "a put was answered with version " + std::to_string(answer.version) +

@@ -38,6 +38,7 @@ void Model::note_decision(raft::Index index, const Stamp& stamp, const Command& 
     txn.then.push_back(puts ? TxnOp::put(operation.key, operation.value)
                             : TxnOp::remove(operation.key));
     txn.then.back().lease = operation.lease;
+    txn.then.back().keep_ttl = operation.keep_ttl;
   }
   decisions_.push_back({index, stamp.revision, std::move(txn)});
 }

@@ -85,7 +85,7 @@ class TxnBranch {
       case TxnOp::Kind::kGet:
         return;
       case TxnOp::Kind::kPut:
-        return put(op, op.value, op.lease, result);
+        return put(op, op.value, result);
       case TxnOp::Kind::kAdd:
         return add(op, result);
       case TxnOp::Kind::kRemove:
@@ -115,8 +115,9 @@ class TxnBranch {
     return found;
   }
 
-  void put(const TxnOp& op, const std::string& value, LeaseId lease, TxnOpResult& result) {
-    const Item item = item_after_put(find(op.key), op.key, value, effect_.result.revision, lease);
+  void put(const TxnOp& op, const std::string& value, TxnOpResult& result) {
+    const Item item =
+        item_after_put(find(op.key), op.key, value, effect_.result.revision, op.lease, op.keep_ttl);
     result.version = item.version;
     result.created = item.version == 1;
     items_[op.key] = item;
@@ -130,8 +131,7 @@ class TxnBranch {
       effect_.error = Errc::kNotANumber;
     else if (add_overflows(*number, op.by, result.number))
       effect_.error = Errc::kOutOfRange;
-    const bool keeps = op.keep_ttl && before != nullptr && before->lease != 0;
-    put(op, std::to_string(result.number), keeps ? before->lease : op.lease, result);
+    put(op, std::to_string(result.number), result);
   }
 
   void remove(const std::string& key, TxnOpResult& result) {
@@ -165,8 +165,9 @@ TxnEffect effect_of(const Txn& txn, Items items, Revision revision) {
 }
 
 Item item_after_put(const Item* before, const std::string& key, const std::string& value,
-                    Revision revision, LeaseId lease) {
+                    Revision revision, LeaseId lease, bool keep_ttl) {
   if (!before) return {key, value, revision, revision, 1, lease};
+  if (keep_ttl && before->lease != 0) lease = before->lease;
   return {key, value, before->create_revision, revision, before->version + 1, lease};
 }
 

@@ -25,6 +25,7 @@ struct TxnEffect {
 
 /// Returns the item after a put. `before` is the previous item, or null.
 [[nodiscard]] Item item_after_put(const Item* before, const std::string& key,
-                                  const std::string& value, Revision revision, LeaseId lease);
+                                  const std::string& value, Revision revision, LeaseId lease,
+                                  bool keep_ttl = false);
 
 }  // namespace cairn::kv::sim

@@ -128,6 +128,17 @@ class LibraryHolderWorkload final : public LibraryWorkload {
         fail(span, put.error().message() + ", although it is held");
       after(2 * plan().think, [this, &actor, &tenure] { work(actor, tenure); });
     };
+    // The key must end with its lease, also after an update or a put with `keep_ttl`.
+    if (options.lease != 0 && chance(actor.random, 250)) {
+      const auto rewrite = [this](const Item* was) {
+        return was != nullptr ? std::optional(new_value()) : std::nullopt;
+      };
+      const OpenCallPtr call = open_call(actor, "update", {too_late, Errc::kTxnConflict});
+      return store(actor).async_update(area().prefix + tenure.value, rewrite,
+                                       {.timeout = plan().timeout},
+                                       ending<UpdateResult>(call, then));
+    }
+    options.keep_ttl = options.lease != 0 && chance(actor.random, 300);
     store(actor).async_put(area().prefix + tenure.value, new_value(), options,
                            ending<PutResult>(open_call(actor, "put", {too_late}), then));
   }

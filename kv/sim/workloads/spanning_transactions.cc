@@ -308,6 +308,7 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
       return TxnOp::add(area().prefix + "n", std::numeric_limits<std::int64_t>::max());
     if (what == 22) return TxnOp::add(area().prefix + "n", 2).keeping_ttl();
     if (what <= 21) return TxnOp::add(area().prefix + "n", static_cast<std::int64_t>(what) - 20);
+    if (what == 40) return TxnOp::put(key, new_value()).keeping_ttl();
     TxnOp write = what <= 27 ? TxnOp::remove(key) : TxnOp::put(key, new_value());
     write.return_previous = chance(actor.random, 500);
     return write;

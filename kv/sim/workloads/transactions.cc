@@ -136,6 +136,7 @@ class TransactionWorkload final : public Workload {
     if (what <= 19) return TxnOp::add(area.prefix + "n", std::numeric_limits<std::int64_t>::max());
     if (what == 24) return TxnOp::add(area.prefix + "n", 1).keeping_ttl();
     if (what <= 23) return TxnOp::add(area.prefix + "n", static_cast<std::int64_t>(what) - 23);
+    if (what == 40) return TxnOp::put(key, new_value()).keeping_ttl();
     TxnOp write = what <= 29 ? TxnOp::remove(key) : TxnOp::put(key, new_value());
     write.return_previous = chance(random, 500);
     return write;

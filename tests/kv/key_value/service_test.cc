@@ -56,16 +56,17 @@ TEST(KeepTtl, KeepsWhatAKeyHas_AndOtherwiseSetsWhatIsGiven) {
   const LeaseId lease = kv.grant_lease(1h).value().id;
   kv.put("leased", "1", {.lease = lease}).value();
   kv.put("permanent", "1").value();
-  for (const char* key : {"kept", "dropped", "restarted"}) kv.put(key, "1", {.ttl = 1min}).value();
+  for (const char* key : {"kept", "plain", "restarted"}) kv.put(key, "1", {.ttl = 1min}).value();
   cluster.run_for(10s);
   kv.txn({.then = {TxnOp::add("kept", 1).keeping_ttl(), TxnOp::add("leased", 1, 5s).keeping_ttl(),
                    TxnOp::add("permanent", 1, 1h).keeping_ttl(), TxnOp::add("new", 1).keeping_ttl(),
-                   TxnOp::add("dropped", 1), TxnOp::add("restarted", 1, 1min)}})
+                   TxnOp::add("plain", 1), TxnOp::add("restarted", 1, 1min)}})
       .value();
   EXPECT_TRUE(ttl_at("kept") > 45s && ttl_at("kept") < 52s);
   EXPECT_GT(ttl_at("permanent"), 59min);
   EXPECT_GT(ttl_at("restarted"), 58s);
-  EXPECT_EQ(ttl_at("new") + ttl_at("dropped") + ttl_at("leased"), 0s);
+  EXPECT_TRUE(ttl_at("plain") > 45s && ttl_at("plain") < 52s);
+  EXPECT_EQ(ttl_at("new") + ttl_at("leased"), 0s);
   kv.revoke_lease(lease).value();
   EXPECT_EQ(value_at(kv, "leased"), "-");
 
@@ -77,7 +78,7 @@ TEST(KeepTtl, KeepsWhatAKeyHas_AndOtherwiseSetsWhatIsGiven) {
   EXPECT_EQ(value_at(kv, "kept"), "4");
   EXPECT_LT(ttl_at("kept"), 52s);
   EXPECT_GT(ttl_at("restarted"), 59min);
-  EXPECT_EQ(outcome_of(kv.txn({.then = {TxnOp::put("kept", "").keeping_ttl()}})), "bad_request");
+  EXPECT_EQ(outcome_of(kv.txn({.then = {TxnOp::remove("kept").keeping_ttl()}})), "bad_request");
   EXPECT_TRUE(cluster.failures().empty()) << cluster.failures().front();
 }
 

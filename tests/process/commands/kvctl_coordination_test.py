@@ -79,6 +79,14 @@ class OnePartition(Verbs):
         self.assertEqual(item["value"], "2")
         self.assertTrue(500 < item["ttl"] <= 600, item)
 
+    def test_a_plain_add_and_a_put_with_keep_ttl_keep_the_ttl(self):
+        self.kvctl("put", "kept/hits", "1", "--ttl", "10m")
+        self.kvctl("txn", "add kept/hits 1")
+        self.kvctl("txn", "put kept/hits 5 keep_ttl")
+        self.kvctl("put", "kept/hits", "6", "--keep-ttl")
+        item = json.loads(self.kvctl("get", "kept/hits", "--output", "json"))
+        self.assertTrue(item["value"] == "6" and 500 < item["ttl"] <= 600, item)
+
     def test_txn_lines_compare_numbers_and_add_with_a_ttl(self):
         take = ("txn", "if number(n/stock) >= 10", "add n/stock -10", "add n/hits 1 ttl 60")
         self.put("n/stock", "9")

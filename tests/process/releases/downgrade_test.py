@@ -1,11 +1,15 @@
 """An older release is started on the data of this build."""
 import os
 import pathlib
+import shutil
+import subprocess
+import tempfile
 import unittest
 
 from cluster import read_all, wait_until
-from old_release import EIGHTH, FIFTH, FIRST, FOURTH, SECOND, SEVENTH, SIXTH, THIRD, MixedCluster
-from releases.upgrade_test import refused_start
+from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
+                         MixedCluster, old_kvd)
+from releases.upgrade_test import NEWEST, levels, refused_start
 
 
 class StartedByMistake(unittest.TestCase):
@@ -46,7 +50,7 @@ class StartedByMistake(unittest.TestCase):
             return {path: path.is_file() and path.read_bytes() for path in found}
         before = files()
         node.old = True
-        for cluster.release in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH):
+        for cluster.release in (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH):
             self.assertIn("newer_format", refused_start(node))
             self.assertEqual(files(), before)
         self.expect_to_serve(cluster)
@@ -66,8 +70,11 @@ class StartedByMistake(unittest.TestCase):
     def test_held_at_level_9_the_seventh_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "9"), SEVENTH)
 
-    def test_at_level_10_the_eighth_release_serves(self):
-        self.expect_to_serve(self.split_cluster(), EIGHTH)
+    def test_held_at_level_10_the_eighth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "10"), EIGHTH)
+
+    def test_held_at_level_10_the_ninth_release_serves(self):
+        self.expect_to_serve(self.split_cluster("--feature-level", "10"), NINTH)
 
     def test_the_seventh_release_reads_what_was_flushed_in_parts(self):
         cluster = MixedCluster(None, ["--feature-level", "9", "--memory", "32MiB"], size=1)
@@ -102,6 +109,33 @@ class StartedByMistake(unittest.TestCase):
             os.rename(node.data_dir, node.data_dir + ".old")
             os.rename(node.data_dir + ".old/quarantine/1", node.data_dir)
         self.expect_to_serve(cluster)
+
+
+class BackToNinthRelease(unittest.TestCase):
+    def test_it_restores_a_backup_and_change_files_of_level_11(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        cluster = MixedCluster(NINTH, ["--backup-dir", folder, "--backup-changes-every", "1s"],
+                               size=1)
+        node = cluster.nodes[0]
+        node.old = False
+        self.enterContext(cluster)
+        wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
+        for value, query in (("1", "ttl=1h"), ("2", "keep_ttl=true")):
+            self.assertEqual(node.ask("PUT", "/v1/kv/kept?" + query, value).status, 200)
+            wait_until(lambda: any(pathlib.Path(folder).rglob("*.cairn")), 30, "a full backup")
+        file = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "full")
+        self.assertEqual(cluster.kvctl("backup", file)[0], 0)
+        self.assertEqual(node.stop(30), 0)
+        node.old, cluster.flags = True, []
+        for source in (file, folder):
+            shutil.rmtree(node.data_dir)
+            subprocess.run([os.path.join(os.path.dirname(old_kvd(NINTH)), "kvctl"), "restore",
+                            source, "--data-dir", node.data_dir, "--id", "1", "--cluster",
+                            f"1={node.peer}"], check=True, capture_output=True)
+            cluster.start()
+            item = node.get("kept").json()
+            self.assertEqual((item["value"], 3000 < item["ttl"] <= 3600), ("2", True))
+            self.assertEqual(node.stop(30), 0)
 
 
 if __name__ == "__main__":

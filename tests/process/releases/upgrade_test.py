@@ -13,7 +13,7 @@ from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, S
                          MixedCluster, fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "1")
-NEWEST = 10
+NEWEST = 11
 
 
 def newer_write(node, key="present", tags="*", name="first"):
@@ -454,7 +454,23 @@ class FromEighthRelease(Upgrade, unittest.TestCase):
 
 class FromNinthRelease(Upgrade, unittest.TestCase):
     release, level, refusal = NINTH, 10, "feature level"
-    newer_write = None
+
+    @staticmethod
+    def newer_write(node):
+        """A request that needs level 11."""
+        return node.ask("PUT", "/v1/kv/kept?keep_ttl=true", "1")
+
+    def test_an_add_that_is_retried_at_the_other_release_counts_once(self):
+        def add(node, key):
+            return node.ask("POST", "/v1/txn", '{"then":[{"add":"hits","by":1}]}',
+                            {"Idempotency-Key": key})
+        new, old, _ = self.cluster.nodes
+        self.replace(new, old=False)
+        wait_until(lambda: add(old, "first").status == 200, 30, "a leader")
+        wait_until(lambda: add(new, "first").status == 200, 30, "the first answer")
+        wait_until(lambda: add(new, "second").status == 200, 30, "a leader")
+        add(old, "second")
+        self.assertEqual(new.get("hits", "?raw").body, b"2")
 
 
 if __name__ == "__main__":

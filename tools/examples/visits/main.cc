@@ -5,7 +5,6 @@
 #include <cairn/kv/store.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <csignal>
 #include <iostream>
 #include <thread>
@@ -18,24 +17,14 @@ using namespace std::chrono_literals;
 Store open_store(std::uint64_t id, const std::vector<Member>& members) {
   Options options{.data_dir = "n" + std::to_string(id), .node_id = id, .cluster = members};
   if (!members.empty()) options.peer = members.at(id - 1).peer;
+  options.pause_expiry_while_closed = true;  // Its HTTP clients cannot renew meanwhile.
   options.log = [](const LogLine& line) { std::cerr << line.text + '\n'; };
   return Store::open(options).value();
-}
-
-/// Adds the listed nodes that are not members yet.
-void grow(Store& store, const std::vector<Member>& members) {
-  const std::vector<NodeView> present = store.cluster().nodes;
-  MemberChange change;
-  for (const Member& member : members)
-    if (std::ranges::count(present, member.id, &NodeView::id) == 0)
-      change.add.push_back({member.id, member.peer});
-  if (!change.add.empty()) store.change_members(change).value();
 }
 
 /// Waits until the node serves, and then reports until it is stopped.
 void work(Store& store, const std::vector<Member>& members, const std::stop_token& stop) {
   store.wait_ready(1min).value();
-  if (store.node_id() == 1) grow(store, members);
   if (auto safe = store.wait_for_replicas(members.empty() ? 1 : 3, 1min); !safe)
     std::cerr << "some replicas are missing: " << safe.error() << '\n';
   visits::admit(store, "ann").value();

@@ -23,8 +23,9 @@ constexpr const char* kConditionForms =
     "a condition is \"if KEY exists\", \"if KEY absent\", \"if KEY == VALUE\" (or !=), or \"if "
     "number(KEY) < NUMBER\" (also version, revision and create_revision, with == != < <= > >=)";
 constexpr const char* kOperationForms =
-    "a line is \"if ...\", \"else\", \"put KEY VALUE [ttl TIME | lease ID]\", \"delete KEY\", "
-    "\"get KEY\", \"list PREFIX [LIMIT]\", \"add KEY NUMBER [ttl TIME] [keep_ttl]\" or "
+    "a line is \"if ...\", \"else\", \"put KEY VALUE [ttl TIME | lease ID] [keep_ttl]\", "
+    "\"delete KEY\", \"get KEY\", \"list PREFIX [LIMIT]\", "
+    "\"add KEY NUMBER [ttl TIME] [keep_ttl]\" or "
     "\"delete_prefix PREFIX\" ('' all for all keys); put quotes around words with blanks";
 constexpr std::string_view kWordBlanks = " \t";
 
@@ -174,7 +175,14 @@ Complaint read_condition(const Words& words, boost::json::object& condition) {
   return {};
 }
 
-Complaint read_put(const Words& words, boost::json::object& operation) {
+void take_keep_ttl(Words& words, boost::json::object& operation) {
+  if (words.size() <= 3 || keyword_of(words.back()) != "keep_ttl") return;
+  operation["keep_ttl"] = true;
+  words.pop_back();
+}
+
+Complaint read_put(Words words, boost::json::object& operation) {
+  take_keep_ttl(words, operation);
   const std::string life = words.size() == 5 ? keyword_of(words[3]) : "";
   if (words.size() != 3 && life != "ttl" && life != "lease") return kOperationForms;
   set_json_bytes(operation, "value", words[2]);
@@ -183,10 +191,7 @@ Complaint read_put(const Words& words, boost::json::object& operation) {
 }
 
 Complaint read_add(Words words, boost::json::object& operation) {
-  if (words.size() > 3 && keyword_of(words.back()) == "keep_ttl") {
-    operation["keep_ttl"] = true;
-    words.pop_back();
-  }
+  take_keep_ttl(words, operation);
   const bool has_ttl = words.size() == 5 && keyword_of(words[3]) == "ttl";
   if (words.size() != 3 && !has_ttl) return kOperationForms;
   const auto by = signed_number_of(words[2]);

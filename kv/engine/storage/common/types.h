@@ -4,6 +4,7 @@
 #include <boost/system/error_code.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -45,6 +46,11 @@ struct EngineOptions {
   bool salvages = false;
   /// Collects a half-dead value file even while all files together are mostly live.
   bool collects_eagerly = false;
+  /// Reads, on any thread, a clock in milliseconds that keeps pace with lease time. Shown ttls
+  /// count down by it between entries. It never affects what an entry does, and may be null.
+  std::function<std::uint64_t()> lease_clock{};
+  /// Lease time never pauses, and may run for long without an entry.
+  bool lease_time_runs_on = false;
 };
 
 /// Returns the size of the table files that LevelDB's compactions write.

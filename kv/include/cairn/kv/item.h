@@ -212,6 +212,9 @@ struct WriteOptions {
   /// and a Client do this automatically for their own answers. A revision that the cluster has not
   /// given may fail with kFutureRevision.
   Revision min_revision = 0;
+  /// A key that has a ttl or a lease keeps its deadline or lease, and `ttl` and `lease` apply only
+  /// to other keys. It is for a put of one key, and needs feature level 11.
+  bool keep_ttl = false;
 };
 
 struct PutResult {

@@ -264,6 +264,10 @@ struct Options {
   /// does not pay. It never polls if the process has fewer than two cores, by its affinity or its
   /// CPU quota when the store is opened; the log then says so.
   bool busy_poll = false;
+  /// A store without peers and listeners counts the time for which it was closed towards ttls,
+  /// leases and locks, by the wall clock. Set this if clients reach it through a server that the
+  /// program starts later, since they cannot renew meanwhile. All other stores always pause.
+  bool pause_expiry_while_closed = false;
 };
 
 /// Checks ranges and consistency; the error's detail names the field.

@@ -119,8 +119,8 @@ class Store : public KeyValue {
   /// Waits until every partition with a replica here has a leader and this node has caught up with
   /// what was committed when it asked. kTimeout says in its detail what is missing.
   ///
-  /// A ready store may have a single copy of its data. A directory that was used alone stays a
-  /// cluster of one, whatever Options::cluster lists, until add_listed_members() adds the others.
+  /// A ready store may have a single copy of its data. A directory that was used alone adds the
+  /// other nodes of Options::cluster in the background, once they answer with empty directories.
   /// Use wait_for_replicas() to be sure that the data are replicated.
   [[nodiscard]] Result<void> wait_ready(std::chrono::milliseconds timeout);
   /// Like wait_ready(), with the result given to `done`.
@@ -132,9 +132,9 @@ class Store : public KeyValue {
   /// and deletes. It asks no peer.
   [[nodiscard]] bool takes_requests() const;
 
-  /// If this store is a cluster of one, adds the other members that Options::cluster lists. They
-  /// need empty directories, may start later, and copy the data in the background. Call it at every
-  /// start: it does nothing once another member votes. A cluster that was shrunk to one node
+  /// If this store is a cluster of one, adds the other members that Options::cluster lists at once.
+  /// They need empty directories, may start later, and copy the data in the background. Call it at
+  /// every start: it does nothing once another member votes. A cluster that was shrunk to one node
   /// grows again, unless the removed nodes are also taken off the list. It waits up to three
   /// seconds for the listed nodes to answer, and fails with kForeign if one belongs to another
   /// cluster, whose directory it leaves alone. The other errors are those of change_members().

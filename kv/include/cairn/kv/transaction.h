@@ -65,11 +65,12 @@ inline constexpr bool kTellsFailure<std::optional<T>> = kTellsFailure<T>;
 
 }  // namespace detail
 
-/// When a key that a transaction writes expires, as in WriteOptions. By default it never does.
+/// When a key that a transaction writes expires, as in WriteOptions. By default a put makes the
+/// key permanent, and an add leaves its lifetime alone.
 struct Lifetime {
   LeaseId lease = 0;
   std::chrono::milliseconds ttl{0};
-  bool keep_ttl = false;  // only for an add, as in TxnOp
+  bool keep_ttl = false;
 };
 
 /// All reads of one run see the same snapshot, and the run's own writes. Nothing is written before

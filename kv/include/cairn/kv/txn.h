@@ -101,8 +101,7 @@ struct TxnOp {
   std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
   std::string start{};               // kList, as in KeyBounds
   std::string end{};                 // kList, as in KeyBounds
-  /// kAdd: a key that has a ttl or a lease keeps it, and `ttl` and `lease` apply only to other
-  /// keys. It needs feature level 8.
+  /// kPut and kAdd, as in WriteOptions. An add needs only feature level 8.
   bool keep_ttl = false;
 
   /// Stores the value.
@@ -115,7 +114,7 @@ struct TxnOp {
   /// many). A transaction that writes must give a limit (kBadRequest).
   [[nodiscard]] static TxnOp list(StringArg prefix, ListLimit limit = {}, KeyBounds bounds = {});
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
-  /// kNotANumber or kOutOfRange. Like a put without a ttl, it makes the key permanent.
+  /// kNotANumber or kOutOfRange. From feature level 8 on, the key keeps its ttl or lease.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
   /// Adds to a number, and makes the key expire `ttl` from now.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl);
@@ -134,8 +133,8 @@ struct TxnOp {
   /// Deletes all keys with this prefix, which must not be empty (kBadRequest).
   [[nodiscard]] static TxnOp remove_prefix(StringArg prefix);
 
-  /// Returns this add with `keep_ttl`. `TxnOp::add("hits", 1, 60s).keeping_ttl()` counts within a
-  /// minute that begins with the first hit.
+  /// Returns this put or add with `keep_ttl`. `TxnOp::add("hits", 1, 60s).keeping_ttl()` counts
+  /// within a minute that begins with the first hit.
   [[nodiscard]] TxnOp keeping_ttl() const;
 };
 

@@ -1,4 +1,5 @@
 #include "kv/node/hosting/disk/node_storage.h"
+#include "kv/node/hosting/runtime/lease_pace.h"
 
 #include <algorithm>
 #include <chrono>
@@ -155,6 +156,8 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   engine_options.collects_eagerly = is_transient();
   engine_options.merge_timer = seams.merge_timer;
   engine_options.feature_level = offered;
+  engine_options.lease_clock = [clock = seams.clock] { return lease_ms_in(clock->monotonic()); };
+  engine_options.lease_time_runs_on = counts_closed_time(options);
   if (may_compress()) engine_options.compression = TableCompression::kOnceAllowed;
   open_event_log(cluster_id);
   const HashKey secret{runtime_.random(), runtime_.random()};

@@ -1,5 +1,6 @@
 #include "kv/node/hosting/members/admin_service.h"
 
+#include <algorithm>
 #include <concepts>
 #include <cstdint>
 #include <map>
@@ -44,7 +45,25 @@ std::vector<NodeNumber> awaited_nodes(const ClusterRecord& record, const LeaderG
   return awaited;
 }
 
+/// Says whether a sole founder that has this list may have added the node by itself.
+bool was_added_from(const std::vector<Member>& listed, const ClusterRecord& record,
+                    const NewMember& added) {
+  const ClusterNode* const node = record.node(added.id);
+  return node != nullptr && node->peer == added.peer && node->learner == added.learner &&
+         node->state != ClusterNode::State::kLeaving &&
+         std::ranges::count(listed, added.id, &Member::id) != 0;
+}
+
 }  // namespace
+
+std::vector<NewMember> AdminService::not_added_yet(std::vector<NewMember> added) const {
+  const std::vector<net::Founder>& founders = directory_.identity().founding().founders;
+  std::erase_if(added, [&](const NewMember& one) {
+    return founders.size() == 1 && one.id != founders[0].node &&
+           was_added_from(runtime_.options().cluster, records_.applied(), one);
+  });
+  return added;
+}
 
 template <class Asked>
 bool AdminService::serve_as(std::string_view body, Micros deadline,
@@ -79,9 +98,17 @@ bool AdminService::serve(RequestKind kind, std::string_view body, Micros deadlin
   return kind == RequestKind::kMoveLeader && serve_as<MoveLeaderRequest>(body, deadline, done);
 }
 
-void AdminService::decide(const MemberChange& change, Micros /*deadline*/,
+void AdminService::decide(const MemberChange& asked, Micros /*deadline*/,
                           Callback<MemberPlan> done) {
   records_.refresh();
+  MemberChange change = asked;
+  if (asked.remove.empty() && asked.update.empty() && asked.promote == 0 && asked.replicas == 0)
+    change.add = not_added_yet(asked.add);
+  if (change.add.empty() && !asked.add.empty() && asked.zones.empty()) {
+    MemberPlan plan = plan_of(records_.applied(), records_.applied(), plan_facts());
+    if (!asked.dry_run) plan.change = records_.applied().epoch;
+    return done(std::move(plan));
+  }
   const std::vector<NodeNumber> awaited = awaited_nodes(membership_.record(), gossip_, links_);
   const auto next = with_change(records_.applied(), change, awaited);
   if (!next) {

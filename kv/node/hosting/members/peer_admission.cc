@@ -25,6 +25,8 @@ constexpr Micros kRejoinTimeout = std::chrono::seconds{3};
 /// In a restored cluster, a node with an empty directory replaces a member that has never connected
 /// only after trying to join for this long. The node may have been started before its restore.
 constexpr Micros kRestoreGrace = std::chrono::seconds{5};
+/// A listed node waits this long for the others, since one change can add all of them at once.
+constexpr Micros kOthersAskWithin = std::chrono::seconds{3};
 
 /// Says whether `record` has an address that the local replica of the metadata group does not know.
 bool has_corrected_addresses(const ClusterRecord& record, const Identity& identity,
@@ -133,6 +135,10 @@ void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(V
   else
     taken_at_.erase(hello.node);
   const Judgement judgement = judge_hello(hello);
+  if (judgement.verdict == Verdict::kUnknownNode && hello.to == runtime_.self() && !hello.rejoin &&
+      hello.founding.cluster_id == 0 &&
+      std::ranges::count(listed_strangers(), hello.node, &Member::id) != 0)
+    newcomers_.try_emplace(hello.node, runtime_.now());
   const bool may_enter = judgement.verdict == Verdict::kAccepted || hello.rejoin;
   const bool too_old = may_enter && levels_.refuses(hello);
   links_.set_too_old(hello.node, too_old);
@@ -264,25 +270,68 @@ std::vector<std::string> PeerAdmission::obstacles() const {
   return all;
 }
 
-/// Reports only listed nodes that this node has never met. So an outdated --cluster list causes no
-/// warning, since a node that bootstrapped alone has met every past member.
-std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
-  const Identity& identity = directory_.identity();
-  const std::vector<net::Founder>& founders = identity.founding().founders;
-  if (!life_.running() || founders.size() != 1 || founders[0].incarnation != identity.incarnation())
-    return std::nullopt;
-  std::string strangers;
+bool PeerAdmission::has_founded_alone() const {
+  if (!life_.running()) return false;
+  const std::vector<net::Founder>& founders = directory_.identity().founding().founders;
+  return founders.size() == 1 && founders[0].incarnation == directory_.identity().incarnation();
+}
+
+/// A sole founder has met every past member, so an outdated list brings back no removed node.
+std::vector<Member> PeerAdmission::listed_strangers() const {
+  std::vector<Member> strangers;
+  if (!has_founded_alone()) return strangers;
   for (const Member& listed : runtime_.options().cluster)
-    if (membership_.record().node(listed.id) == nullptr && !identity.peers().contains(listed.id) &&
-        listed.id != runtime_.self())
-      strangers += " " + std::to_string(listed.id) + "=" + listed.peer;
-  if (strangers.empty()) return std::nullopt;
-  const bool is_alone = membership_.record().nodes.size() == 1;
+    if (membership_.record().node(listed.id) == nullptr &&
+        !directory_.identity().peers().contains(listed.id) && listed.id != runtime_.self())
+      strangers.push_back(listed);
+  return strangers;
+}
+
+void PeerAdmission::add_listed_nodes() {
+  if (newcomers_.empty() || adding_ || !life_.works()) return;
+  const std::vector<Member> strangers = listed_strangers();
+  MemberChange change;
+  bool has_waited = false;
+  for (const Member& stranger : strangers) {
+    const auto asked = newcomers_.find(stranger.id);
+    if (asked == newcomers_.end()) continue;
+    change.add.push_back({stranger.id, stranger.peer});
+    has_waited = has_waited || runtime_.now() >= asked->second + kOthersAskWithin;
+  }
+  if (change.add.empty()) return newcomers_.clear();
+  if (change.add.size() < strangers.size() && !has_waited) return;
+  adding_ = true;
+  admin_.change_members(change, runtime_.now() + kRejoinTimeout,
+                        [this](const Result<MemberPlan>&) { adding_ = false; });  // or again
+}
+
+std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
+  if (!has_founded_alone()) return std::nullopt;
+  const std::vector<ClusterNode>& nodes = membership_.record().nodes;
+  const bool is_alone = std::ranges::all_of(nodes, [this](const ClusterNode& node) {
+    return node.id == runtime_.self() || node.state == ClusterNode::State::kJoining;
+  });
+  std::string strangers;
+  for (const Member& listed : listed_strangers())
+    strangers += " " + std::to_string(listed.id) + "=" + listed.peer;
+  if (!strangers.empty())
+    return NodeWarning{
+        "--cluster is not in effect yet, because this directory has bootstrapped a cluster alone" +
+            std::string(is_alone ? " and holds its only copy" : "") +
+            ": start the other nodes with empty directories, and it adds them as kvctl member add" +
+            strangers + " would; or take them off the list",
+        is_alone};
+  const auto is_listed = [this](const ClusterNode& node) {
+    return node.id != runtime_.self() &&
+           std::ranges::count(runtime_.options().cluster, node.id, &Member::id) != 0;
+  };
+  // Active members also count as joining while replicas move between them, so ask Raft.
+  const Replica* const metadata = replicas_.find(kMetadataGroup);
+  if (!is_alone || std::ranges::none_of(nodes, is_listed) || metadata == nullptr ||
+      metadata->core().config().voters.size() > 1)
+    return std::nullopt;
   return NodeWarning{
-      "--cluster is not in effect, because this directory has bootstrapped a cluster alone" +
-          std::string(is_alone ? " and holds its only copy" : "") + ": run kvctl member add" +
-          strangers + ", or take them off the list",
-      is_alone};
+      "the listed nodes are added, and this node holds the only copy until they have caught up"};
 }
 
 std::vector<KnownMember> PeerAdmission::known_members() const {

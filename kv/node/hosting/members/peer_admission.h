@@ -67,10 +67,15 @@ class PeerAdmission {
 
   /// Returns the reasons why no peer talks to this node, if an operator can fix them.
   [[nodiscard]] std::vector<std::string> obstacles() const;
-  /// Warns if this node has founded a cluster alone, but its options list other nodes.
+  /// If this node has founded a cluster alone, adds the listed nodes that have asked to join.
+  void add_listed_nodes();
+  /// Warns if this node has founded a cluster alone, and listed nodes do not hold its data yet.
   [[nodiscard]] std::optional<NodeWarning> unused_list_warning() const;
 
  private:
+  [[nodiscard]] bool has_founded_alone() const;
+  /// Returns the listed nodes that are no members, and that a sole founder has never met.
+  [[nodiscard]] std::vector<Member> listed_strangers() const;
   [[nodiscard]] Judgement judge_hello(const net::Hello& hello) const;
   /// Handles a duplicate node id: pings the process already connected under the sender's id, and
   /// admits the sender only if that process is gone. Returns false if none is connected.
@@ -121,6 +126,9 @@ class PeerAdmission {
   /// For each node id, the nonce of the last duplicate process that was logged.
   std::map<NodeNumber, std::uint64_t> waiting_copies_;
   std::map<NodeNumber, Applicant> applicants_;
+  /// When each listed stranger first asked to join with an empty directory.
+  std::map<NodeNumber, Micros> newcomers_;
+  bool adding_ = false;
 };
 
 }  // namespace cairn::kv

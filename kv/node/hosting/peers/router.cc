@@ -54,6 +54,17 @@ std::string Router::name_of(raft::GroupId group) const {
 }
 
 /// Checks agreed() too, because reached() never rises on a node without replicas.
+void Router::name_local_cause(Error& error) const {
+  if (links_.networked() || error.code == Errc::kOverloaded) return;
+  const Error cause =
+      refuse_changes(life_, membership_)
+          .value_or(
+              Error(Errc::kTimeout,
+                    "the store did not finish the call in time: allow more, or check its disk"));
+  error.detail = cause.detail;
+  if (error.code == Errc::kNoLeader) error.code = cause.code;
+}
+
 bool Router::take_wide_sessions() const {
   return levels_.reached() >= kWideSessionsLevel || levels_.agreed() >= kWideSessionsLevel;
 }

@@ -8,6 +8,7 @@
 #include "kv/node/hosting/peers/peer_links.h"
 #include "kv/node/hosting/peers/peer_requests.h"
 #include "kv/node/hosting/peers/replica_set.h"
+#include "kv/node/replica/member/lifecycle.h"
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/replica/routing/routes.h"
 
@@ -15,9 +16,11 @@ namespace cairn::kv {
 
 class Router final : public Leaders {
  public:
-  Router(const Membership& membership, Routes& routes, const ReplicaSet& replicas,
-         const PeerLinks& links, PeerRequests& requests, FeatureLevels& levels)
-      : membership_(membership),
+  Router(const Lifecycle& life, const Membership& membership, Routes& routes,
+         const ReplicaSet& replicas, const PeerLinks& links, PeerRequests& requests,
+         FeatureLevels& levels)
+      : life_(life),
+        membership_(membership),
         routes_(routes),
         replicas_(replicas),
         links_(links),
@@ -29,6 +32,7 @@ class Router final : public Leaders {
   void redirected(raft::GroupId group, NodeNumber node, NodeNumber leader) override;
   bool left_behind(raft::GroupId group) const override;
   [[nodiscard]] std::string name_of(raft::GroupId group) const override;
+  void name_local_cause(Error& error) const override;
   [[nodiscard]] bool take_wide_sessions() const override;
   bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
                   Written done) override;
@@ -39,6 +43,7 @@ class Router final : public Leaders {
  private:
   bool propose_here(raft::GroupId group, const std::string& command, Micros deadline, Written done);
 
+  const Lifecycle& life_;
   const Membership& membership_;
   Routes& routes_;
   const ReplicaSet& replicas_;

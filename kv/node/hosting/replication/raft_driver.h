@@ -73,8 +73,9 @@ class RaftDriver final : public ReplicaHost {
   /// The times from proposal to apply.
   [[nodiscard]] const Durations& rounds() const { return rounds_; }
   std::uint64_t lease_time_ms(const Replica& leader) override {
-    return lease_time_.now_ms(leader, storage_.engine(), runtime_.now());
+    return lease_time_.now_ms(leader, storage_.engine());
   }
+  [[nodiscard]] LeaseTime& lease_time() { return lease_time_; }
   std::uint64_t log_time_ms(const Replica& leader) override;
 
  private:
@@ -136,7 +137,7 @@ class RaftDriver final : public ReplicaHost {
   const MemberPositions& positions_;
 
   LeaderLeaseClock leader_lease_clock_{*runtime_.seams().clock};
-  LeaseTime lease_time_;
+  LeaseTime lease_time_{runtime_};
   RevisionClock shared_revisions_;
   ProposalBatcher proposal_batcher_;
   RoundPace write_pace_;

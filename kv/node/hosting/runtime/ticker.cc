@@ -7,7 +7,8 @@ void Ticker::wake_after(std::uint64_t idle) {
   // Plan on a copy, and keep it only once the timer is set, which may fail for lack of memory.
   auto planned = ticks_;
   if (const auto delay = planned.plan(idle, runtime_.now()))
-    runtime_.set_timer(*delay, [this, timer = planned.timer()] {
+    runtime_.set_timer(*delay, [this, timer = planned.timer(), due = runtime_.now() + *delay] {
+      lateness_ = runtime_.now() - due;
       if (ticks_.rang(timer, runtime_.now()) && sleeper_ != nullptr) sleeper_->tick();
     });
   ticks_ = planned;

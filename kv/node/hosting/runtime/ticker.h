@@ -37,6 +37,8 @@ class Ticker {
     return ticks_.asleep() ? ticks_.passed(runtime_.now()) : ticks_.count();
   }
   [[nodiscard]] std::uint64_t ticks_since_request() { return ticks() - asked_at_; }
+  /// Says by how much the timer of the present tick came late.
+  [[nodiscard]] Micros lateness() const { return lateness_; }
 
  private:
   NodeRuntime& runtime_;
@@ -44,6 +46,7 @@ class Ticker {
   Ticks ticks_;
   Sleeper* sleeper_ = nullptr;
   std::uint64_t asked_at_ = 0;
+  Micros lateness_{0};
 };
 
 }  // namespace cairn::kv

@@ -56,7 +56,7 @@ std::optional<Error> refuse_changes(const Lifecycle& life, const Membership& mem
 
 void Lifecycle::mark_faulted(const std::string& why, Errc code) {
   if (!withdraw(why)) return;
-  const char* const still = "; until the node restarts, it serves only reads that need no quorum";
+  const char* const still = "; until the node restarts, it serves only eventual reads";
   report(Error(code, code == Errc::kFenced ? why + still : why));
 }
 

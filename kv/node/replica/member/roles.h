@@ -101,8 +101,11 @@ class Leaders {
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }
   /// Says whether the groups are at kWideSessionsLevel, or reach it before their next command.
   [[nodiscard]] virtual bool take_wide_sessions() const { return false; }
-  /// Makes an error say which partition it is about.
+  /// On a node without peers, replaces a lack of a leader or a quorum by the real cause.
+  virtual void name_local_cause(Error& /*error*/) const {}
+  /// Makes the error of a call that the group has not answered say which partition it is about.
   [[nodiscard]] Error naming(raft::GroupId group, Error error) const {
+    name_local_cause(error);
     if (const std::string name = name_of(group); !name.empty())
       error.detail = name + ": " + error.detail;
     return error;

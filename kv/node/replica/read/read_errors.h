@@ -17,7 +17,7 @@ namespace cairn::kv {
     case ReadIndexResult::kTimeout:
       return Error(Errc::kTimeout, "no quorum confirmed the read in time");
     case ReadIndexResult::kOverloaded:
-      return overloaded("too many reads wait for a quorum");
+      return overloaded("too many reads are waiting");
   }
   return Error(Errc::kInternal);
 }

@@ -102,13 +102,14 @@ void Reads::await_confirmed(raft::GroupId group, const Freshness& fresh, Micros 
                             Done done) {
   Replica* replica = replicas_.find(group);
   if (replica == nullptr || !replica->has_state() || !data_.shared_engine())
-    return done(error_of(ReadIndexResult::kNoLeader));
+    return done(leaders_.naming(group, no_leader()));
   if (replica->diverged())
     return done(Error(Errc::kFenced,
                       "this node's state of the partition is not the others': another answers"));
   if (life_.withdrawn())
-    return done(
-        Error(Errc::kFenced, "this node's disk failed; it serves only reads that need no quorum"));
+    return done(Error(
+        Errc::kFenced,
+        "this node serves only eventual reads, since its disk failed: " + life_.fault_reason()));
   auto applied = [this, group, done = std::move(done)](ReadIndexResult result) mutable {
     if (result == ReadIndexResult::kOk)
       done(std::nullopt);

@@ -214,6 +214,8 @@ std::optional<Error> Gate::check_operations(const std::vector<Operation>& operat
   std::size_t bytes = 0;
   for (const Operation& op : operations) {
     if (auto bad = check_key(op.key)) return bad;
+    if (op.keep_ttl && several)
+      return Error(Errc::kBadRequest, "a batch of several keys takes no keep_ttl: use txn()");
     if (op.value.size() > limits.value_bytes_max)
       return Error(Errc::kTooLarge,
                    "the value is over " + std::to_string(limits.value_bytes_max) + " bytes");

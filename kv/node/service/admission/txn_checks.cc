@@ -72,8 +72,8 @@ std::optional<Error> check_operands(const TxnOp& op) {
     return Error(Errc::kBadRequest, "only a put or a delete returns the previous item");
   if (op.by != 0 && op.kind != Kind::kAdd)
     return Error(Errc::kBadRequest, "only an add takes `by`");
-  if (op.keep_ttl && op.kind != Kind::kAdd)
-    return Error(Errc::kBadRequest, "only an add takes `keep_ttl`");
+  if (op.keep_ttl && !puts && op.kind != Kind::kAdd)
+    return Error(Errc::kBadRequest, "only a put or an add takes `keep_ttl`");
   if (op.kind != Kind::kList && op.limit != 0 && op.limit != kDefaultListLimit)
     return Error(Errc::kBadRequest, "only a list takes a limit");
   if (!has_bounds(op)) return std::nullopt;

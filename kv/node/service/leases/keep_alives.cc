@@ -121,9 +121,13 @@ void KeepAlives::tick() {
       if (call.done && call.deadline <= now && call.deadline < queue.sent_deadline)
         unanswered.push_back(std::exchange(call.done, {}));
   }
-  for (const auto& done : unsent) done(no_leader());
+  const auto fail = [this](const Callback<Renewed>& done, Error error) {
+    leaders_.name_local_cause(error);
+    done(std::move(error));
+  };
+  for (const auto& done : unsent) fail(done, no_leader());
   for (const auto& done : unanswered)
-    done(Error(Errc::kOutcomeUnknown, "no quorum answered in time", Committed::kUnknown));
+    fail(done, Error(Errc::kOutcomeUnknown, "no quorum answered in time", Committed::kUnknown));
 }
 
 void KeepAlives::end_all(const Error& error) {

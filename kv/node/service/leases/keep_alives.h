@@ -26,7 +26,8 @@ class KeepAlives {
     std::uint64_t renewals = 0, entries = 0, refused = 0;
   };
 
-  KeepAlives(NodeRuntime& runtime, LeaseCalls& calls) : runtime_(runtime), calls_(calls) {}
+  KeepAlives(NodeRuntime& runtime, const Leaders& leaders, LeaseCalls& calls)
+      : runtime_(runtime), leaders_(leaders), calls_(calls) {}
 
   /// Queues a renewal for the group's next batch. Fails with kLeaseNotFound if the lease has ended.
   void renew(raft::GroupId group, const Renewal& renewal, Micros deadline, Callback<Renewed> done);
@@ -57,6 +58,7 @@ class KeepAlives {
   void go_on_after(Micros time, raft::GroupId group);
 
   NodeRuntime& runtime_;
+  const Leaders& leaders_;
   LeaseCalls& calls_;
   std::map<raft::GroupId, Queue> queues_;
   std::optional<Micros> pause_ends_;

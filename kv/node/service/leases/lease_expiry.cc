@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "kv/command/codec/lease_command.h"
 #include "kv/engine/leases/lease_reader.h"
@@ -13,6 +14,8 @@ namespace {
 /// The lease clock is checkpointed to the log at least this often, because time since the last
 /// entry is lost when the leader fails.
 constexpr std::uint64_t kCheckpointMs = 600;
+/// A store that counts its closed time loses none. It needs checkpoints only for its backups.
+constexpr std::uint64_t kRareCheckpointMs = 60'000;
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
 /// The minimum time between two batches of expiry entries, so every second tick() is skipped. With
 /// many leases some timer is always due, mostly just to be rearmed.
@@ -45,6 +48,32 @@ void LeaseExpiry::tick() {
   for (const auto& [group, replica] : replicas_) look_at(*replica);
 }
 
+void LeaseExpiry::catch_up(Micros began, std::function<void()> done) {
+  if (!life_.works() || life_.lacks_room() || tick_failed_) return done();
+  tick();
+  const auto is_behind = [&](const auto& one) {
+    const Timers::Shown timers = storage_.engine().leases().timers(one.first);
+    if (timers.count == 0 || !one.second->serves()) return false;
+    return timers.earliest_ms <= timers.now_ms ||
+           timers.earliest_ms + lease_ms_in(runtime_.now() - began) <=
+               driver_.lease_time_ms(*one.second);
+  };
+  // A lease that has ended removes its keys in other partitions by further entries.
+  if (!busy_ || (std::ranges::none_of(replicas_, is_behind) && !replicas_.waited_for()))
+    return done();
+  runtime_.after(std::chrono::milliseconds{1},
+                 [this, began, done = std::move(done)] { catch_up(began, done); });
+}
+
+/// Says whether a restart would go on at a wrong lease time. Reads also count on from the last
+/// entry that this process has applied, so each start needs one.
+bool LeaseExpiry::needs_checkpoint(raft::GroupId group, std::uint64_t now_ms) const {
+  const std::uint64_t then_ms = driver_.lease_time().after_restart_ms(group, storage_.engine());
+  if (std::max(now_ms, then_ms) - std::min(now_ms, then_ms) >= kCheckpointMs) return true;
+  const std::uint64_t applied_ms = storage_.engine().leases().timers(group).now_ms;
+  return now_ms >= applied_ms + (rounds_.contains(group) ? kRareCheckpointMs : kCheckpointMs);
+}
+
 void LeaseExpiry::look_at(Replica& leader) {
   if (!life_.works() || life_.lacks_room() || !leader.serves()) return;
   const raft::GroupId group = leader.group();
@@ -56,7 +85,7 @@ void LeaseExpiry::look_at(Replica& leader) {
   const bool due = timers.count != 0 && timers.earliest_ms <= now_ms;
   const std::uint64_t lag_ms = due && timers.earliest_ms != 0 ? now_ms - timers.earliest_ms : 0;
   lag_ms_ = std::max(lag_ms_, lag_ms);
-  if (!due && !lags && now_ms < timers.now_ms + kCheckpointMs) return;
+  if (!due && !lags && !needs_checkpoint(group, now_ms)) return;
   Round& round = rounds_[group];
   const bool backlog = due && timers.earliest_ms <= timers.now_ms;
   const bool is_overdue =
@@ -91,6 +120,7 @@ void LeaseExpiry::look_at(Replica& leader) {
 
 void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
   Round& round = rounds_[group];
+  tick_failed_ = !applied;
   if (--round.under_way > 0) return;
   Replica* const still = applied && life_.works() ? replicas_.find(group) : nullptr;
   if (still == nullptr) return round.writers.reset();

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 
@@ -31,6 +32,9 @@ class LeaseExpiry {
 
   /// Must be called about ten times a second while busy(), and otherwise at least once a second.
   void tick();
+  /// Calls `done` once all that was due at `began` has expired, or as soon as the log takes no
+  /// ticks.
+  void catch_up(Micros began, std::function<void()> done);
   /// Says whether the last tick() found timers in a group that this node leads.
   [[nodiscard]] bool busy() const { return busy_; }
 
@@ -48,6 +52,7 @@ class LeaseExpiry {
     std::shared_ptr<WriteAllowance> writers;  // throttles writers while expiry falls behind
   };
 
+  [[nodiscard]] bool needs_checkpoint(raft::GroupId group, std::uint64_t now_ms) const;
   void look_at(Replica& leader);
   void tick_ended(raft::GroupId group, bool applied);
 
@@ -61,6 +66,7 @@ class LeaseExpiry {
 
   std::map<raft::GroupId, Round> rounds_;
   bool busy_ = false;
+  bool tick_failed_ = false;
   std::uint64_t ticks_ = 0;
   std::uint64_t lag_ms_ = 0;
 };

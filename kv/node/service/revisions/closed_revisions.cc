@@ -30,7 +30,7 @@ Error of_the_future() {
 /// Turns an unknown outcome into a timeout. A reader does not care whether the entry takes effect.
 Error as_read_error(Error error) {
   if (error.code != Errc::kOutcomeUnknown) return error;
-  return Error(Errc::kTimeout, "no quorum closed the revision in time");
+  return Error(Errc::kTimeout, "the partition did not close the revision in time");
 }
 
 struct ProgressRequest {

@@ -61,7 +61,9 @@ export class Client implements AsyncDisposable {
 
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<PutResult> {
     checkOptions("put", options);
-    const query = { ttl: options.ttl ?? undefined, lease: leaseId(options.lease) };
+    const query = {
+      ttl: options.ttl ?? undefined, lease: leaseId(options.lease), keep_ttl: options.keepTtl,
+    };
     const answer = await this.#write(key, { method: "PUT", query, body: toBytes(value) }, options);
     const { revision, version, created = false, prev } = answer;
     return { revision, version: Number(version), created, prev: optionalItem(prev) };

@@ -173,9 +173,16 @@ export class Transaction {
   /** Stores the value when the transaction commits. */
   put(key: Data, value: Data, options: Lifetime = {}): void {
     checkOptions("Transaction.put", options);
-    const { ttl, lease } = options;
+    let { ttl, lease } = options;
+    let keepTtl = options.keepTtl === false ? undefined : options.keepTtl;
+    // The key's present lifetime is that of this transaction's earlier write, if there is one.
+    const earlier = this.#writes.get(toBinary(key)) as Lifetime | undefined;
+    if (keepTtl && earlier) {
+      if (earlier.ttl ?? earlier.lease) ({ ttl, lease } = earlier);
+      keepTtl = earlier.keepTtl;
+    }
     const item = new Item(toKey(key), toBytes(value), { ttl, lease: leaseId(lease) });
-    this.#write(key, { put: item.key, value: item.value, ttl, lease }, item);
+    this.#write(key, { put: item.key, value: item.value, ttl, lease, keepTtl }, item);
   }
 
   /** Deletes the key when the transaction commits. */

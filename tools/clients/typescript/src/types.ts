@@ -81,12 +81,11 @@ export interface Lifetime {
   ttl?: number;
   /** The key is deleted when this lease ends. */
   lease?: string | { readonly id: string };
-}
-
-export interface AddLifetime extends Lifetime {
   /** A key that has a ttl or a lease keeps it, and `ttl` and `lease` apply only to other keys. */
   keepTtl?: boolean;
 }
+
+export type AddLifetime = Lifetime;
 
 export type PutOptions = DeleteOptions & Lifetime;
 

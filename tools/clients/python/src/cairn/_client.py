@@ -88,11 +88,13 @@ class AsyncClient:
     async def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
                   lease: int | HasLeaseId | None = None, if_revision: int = _ANY_REVISION,
                   prev: bool = False, fence: Fencing | None = None,
-                  idempotency_key: str | None = None) -> PutResult:
+                  idempotency_key: str | None = None, keep_ttl: bool = False) -> PutResult:
         """Stores the value. `if_revision` is the mod revision that the key must have, or 0 if it
-        must not exist. `prev` also returns the item that was replaced."""
+        must not exist. `prev` also returns the item that was replaced. With `keep_ttl`, a key that
+        has a ttl or a lease keeps it."""
         answer = await self._cluster.ask(Request(
-            "PUT", "/v1/kv/" + escape(key), {"ttl": ttl, "lease": lease_id(lease), "prev": prev},
+            "PUT", "/v1/kv/" + escape(key),
+            {"ttl": ttl, "lease": lease_id(lease), "keep_ttl": keep_ttl, "prev": prev},
             to_bytes(value), _if_match(if_revision), fence_of(fence), write_key(idempotency_key)))
         return PutResult(answer["revision"], int(answer["version"]), answer["created"],
                          optional_item(answer.get("prev")))
@@ -135,7 +137,7 @@ class AsyncClient:
                   lease: int | HasLeaseId | None = None, fence: Fencing | None = None,
                   idempotency_key: str | None = None, keep_ttl: bool = False) -> int:
         """Adds to a decimal number, and returns the sum. A key that does not exist counts as 0.
-        With `keep_ttl`, a key that has a ttl or a lease keeps it."""
+        The key keeps its ttl or lease, unless it is given another without `keep_ttl`."""
         operation: Operation = {"add": key, "by": by}
         if keep_ttl:
             operation["keep_ttl"] = keep_ttl

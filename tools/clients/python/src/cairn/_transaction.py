@@ -101,11 +101,18 @@ class AsyncTransaction:
         return [item for name in sorted(items) if (item := items[name])]
 
     def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
-            lease: int | HasLeaseId | None = None) -> None:
-        """Stores the value when the transaction commits."""
+            lease: int | HasLeaseId | None = None, keep_ttl: bool = False) -> None:
+        """Stores the value when the transaction commits. With `keep_ttl`, a key that has a ttl or
+        a lease keeps it."""
         ttl = None if ttl is None else seconds(ttl)
         item = Item(to_key(key), to_bytes(value), lease=lease_id(lease), ttl=ttl)
         operation: Operation = {"put": key, "value": item.value}
+        earlier = self._writes.get(to_bytes(key))
+        if keep_ttl and (earlier is None or earlier.get("keep_ttl")):
+            operation["keep_ttl"] = True
+        if keep_ttl and earlier and ("ttl" in earlier or "lease" in earlier):
+            before = self._seen[to_bytes(key)] or item
+            item, ttl = Item(item.key, item.value, lease=before.lease, ttl=before.ttl), before.ttl
         if item.lease is not None:
             operation["lease"] = item.lease
         if ttl is not None:

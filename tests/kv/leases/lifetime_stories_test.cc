@@ -1,0 +1,204 @@
+// Which writes keep a key's lifetime, and how time passes for a store that is used alone.
+#include <cerrno>
+
+#include "cairn/kv/sim/cluster.h"
+#include "tests/kv/leases/stories.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::optional<std::string> appended(const Item* was) {
+  return was != nullptr ? std::optional(was->value + "0") : std::nullopt;
+}
+
+cairn::sim::Cluster cluster_at(FeatureLevel level) {
+  cairn::sim::Cluster cluster(1, {.adjust = [level](Options& options) {
+                                options.partitions = 4;
+                                options.feature_level = level;
+                              }});
+  EXPECT_TRUE(cluster.start());
+  cluster.run_for(2s);
+  return cluster;
+}
+
+TEST(Lifetimes, KeysThatAreRewrittenAllTheTime_EndWithTheirTtlOrLease) {
+  auto cluster = cluster_at(kNewestLevel);
+  KeyValue& kv = cluster.node(2);
+  for (const bool leased : {false, true}) {
+    const LeaseId lease = leased ? kv.grant_lease(5s).value().id : 0;
+    Txn several;
+    for (int i = 0; i < 8; ++i)
+      several.then.push_back(TxnOp::put("txn" + std::to_string(i), "1").keeping_ttl());
+    WriteBatch all;
+    for (const TxnOp& put : several.then) all.put(put.key, "1");
+    for (const char* key : {"update", "put", "add", "function"}) all.put(key, "1");
+    kv.write(all, {.lease = lease, .ttl = leased ? 0s : 5s}).value();
+    for (const auto end = kv.now() + 4s; kv.now() < end; cluster.run_for(100ms)) {
+      kv.update("update", appended).value();
+      kv.put("put", "2", {.keep_ttl = true}).value();
+      kv.txn({.then = {TxnOp::add("add", 1)}}).value();
+      kv.txn(several).value();
+      kv.transact([](Transaction& t) {
+          t.add("function", 1).put("function", "2", {.keep_ttl = true}).add("function", 1);
+        }).value();
+    }
+    EXPECT_EQ(kv.scan({}).value().items.size(), 12U) << leased;
+    cluster.run_for(2500ms);
+    EXPECT_EQ(kv.scan({}).value().items.size(), 0U) << leased;
+  }
+  kv.put("new", "1", {.keep_ttl = true}).value();
+  EXPECT_EQ(kv.get("new").value().value().ttl, 0s);
+  EXPECT_EQ(code_of(kv.remove("new", {.keep_ttl = true})), Errc::kBadRequest);
+  EXPECT_EQ(code_of(kv.write(WriteBatch().put("a", "").put("b", ""), {.keep_ttl = true})),
+            Errc::kBadRequest);
+  EXPECT_TRUE(cluster.failures().empty()) << cluster.failures().front();
+}
+
+TEST(Lifetimes, BelowLevel11_OnlyAPutThatKeepsADeadlineFails) {
+  auto cluster = cluster_at(kTenthLevel);
+  KeyValue& kv = cluster.node(2);
+  const LeaseId lease = kv.grant_lease(1h).value().id;
+  kv.put("leased", "1", {.lease = lease}).value();
+  kv.put("timed", "1", {.ttl = 1h}).value();
+  kv.put("permanent", "1").value();
+  EXPECT_EQ(code_of(kv.update("timed", appended)), Errc::kUpgradePending);
+  EXPECT_EQ(code_of(kv.put("timed", "2", {.keep_ttl = true})), Errc::kUpgradePending);
+  EXPECT_TRUE(kv.update("permanent", appended) && kv.update("leased", appended));
+  EXPECT_TRUE(kv.txn({.then = {TxnOp::add("timed", 1)}}));
+  EXPECT_EQ(kv.get("leased").value().value().lease, lease);
+  EXPECT_GT(kv.get("timed").value().value().ttl, 59min);
+}
+
+TEST(Lifetimes, ShownTtl_CountsDownBetweenEntries_AtEveryNode) {
+  LeaseStory story(1);
+  ASSERT_TRUE(story.begin());
+  for (NodeId at = 1; at <= 3; ++at) {
+    ASSERT_FALSE(story.put_with(at, "k", {.ttl = 3s}));
+    story.world.run_for(300ms);
+    const auto left = story.finish(story.world.get(at, "k")).value().item.value().ttl;
+    EXPECT_TRUE(left > 2500ms && left < 2800ms) << left.count();
+  }
+}
+
+/// A store without peers, whose clock shows a date after 2026.
+class LoneStory : public Story {
+ public:
+  static constexpr milliseconds kToday = 24h * 600;
+
+  explicit LoneStory(bool pauses = false)
+      : Story(newest(1, 1, [pauses](Options& options) {
+          options.peer.clear();
+          options.cluster.clear();
+          options.pause_expiry_while_closed = pauses;
+        })) {}
+
+  void open_at(milliseconds date) {
+    if (world.running(1)) world.crash(1, CrashKind::kProcess);
+    world.set_wall_offset(1, date.count());
+    ASSERT_TRUE(up() && at_level());
+    bool has_expired = false;
+    world.node(1).expire_overdue([&](const Result<void>&) { has_expired = true; });
+    ASSERT_TRUE(world.run_until([&] { return has_expired; }, 10s));
+  }
+  void put_for(const std::string& key, milliseconds ttl) {
+    ASSERT_TRUE(finish(world.put(1, key, "v", {.ttl = ttl})));
+  }
+  /// Returns the key's ttl to the nearest minute, or -1 if it is gone.
+  std::int64_t minutes_of(const std::string& key) {
+    const std::optional<Item> item = finish(world.get(1, key)).value().item;
+    return item ? std::chrono::round<std::chrono::minutes>(item->ttl).count() : -1;
+  }
+};
+
+TEST(ClosedTime, Counts_UnlessTheOptionPausesIt) {
+  for (const bool pauses : {false, true}) {
+    LoneStory story(pauses);
+    story.open_at(LoneStory::kToday);
+    story.put_for("brief", 10min);
+    story.put_for("long", 60min);
+    story.open_at(LoneStory::kToday + 20min);
+    EXPECT_EQ(story.minutes_of("brief"), pauses ? 10 : -1);
+    EXPECT_EQ(story.minutes_of("long"), pauses ? 60 : 40);
+
+    const Revision before = story.world.node(1).engine()->revision(1);
+    story.world.run_for(40s);
+    EXPECT_EQ(story.world.node(1).engine()->revision(1) != before, pauses);
+    EXPECT_EQ(story.minutes_of("long"), pauses ? 59 : 39);
+  }
+}
+
+TEST(ClosedTime, AResetClockAddsNothing_AndNeitherDoesItsCorrection) {
+  LoneStory story;
+  story.open_at(LoneStory::kToday);
+  story.put_for("k", 60min);
+  story.open_at(0ms);
+  EXPECT_EQ(story.minutes_of("k"), 60);
+  story.open_at(LoneStory::kToday + 5h);
+  EXPECT_EQ(story.minutes_of("k"), 60);
+  story.open_at(LoneStory::kToday + 5h + 10min);
+  EXPECT_EQ(story.minutes_of("k"), 50);
+}
+
+TEST(ClosedTime, TheFirstOpenThatCounts_AddsNothing) {
+  bool pauses = true;
+  Story before(Story::newest(1, 1, [&pauses](Options& options) {
+    options.peer.clear();
+    options.cluster.clear();
+    options.pause_expiry_while_closed = pauses;
+  }));
+  before.world.set_wall_offset(1, LoneStory::kToday.count());
+  ASSERT_TRUE(before.up() && before.at_level());
+  ASSERT_TRUE(before.finish(before.world.put(1, "k", "v", {.ttl = 1h})));
+  pauses = false;
+  for (int opens = 0; opens < 2; ++opens) {
+    before.world.crash(1, CrashKind::kProcess);
+    before.world.set_wall_offset(1, milliseconds(LoneStory::kToday + 5h).count());
+    ASSERT_TRUE(before.up());
+    EXPECT_GT(before.finish(before.world.get(1, "k")).value().item.value().ttl, 59min);
+  }
+}
+
+TEST(LoneStore, APutOutlastsAPauseOfItsProcess) {
+  LoneStory story;
+  story.open_at(LoneStory::kToday);
+  for (int steps = 0; steps < 20; ++steps) {
+    const auto put = story.world.put(1, "k", "v", {.timeout = 1s});
+    story.world.run_for(Time(100 * steps));
+    story.world.set_clock_rate(1, 0, 1min);
+    EXPECT_EQ(code_of(story.finish(put)), std::nullopt) << steps;
+  }
+}
+
+TEST(LoneStore, APutThatCannotBeLogged_NamesTheCause) {
+  LoneStory story;
+  story.open_at(LoneStory::kToday);
+  story.world.disk(1).fail_changes(1, EACCES);
+  const Error error = story.finish(story.world.put(1, "k", "v")).error();
+  EXPECT_NE(error.detail.find("Permission denied"), std::string::npos) << error;
+  EXPECT_EQ(story.get(1, "k").find("quorum"), std::string::npos);
+}
+
+TEST(ListedNodes, AreAddedOnceTheyAnswer_AndMayBeAddedByHandToo) {
+  bool listed = false;
+  Story story(Story::newest(1, 3, [&listed](Options& options) {
+    if (!listed) options.cluster.clear();
+  }));
+  ASSERT_TRUE(story.world.start(1) && story.ready() && story.put(1, "old", "1"));
+  story.world.crash(1, CrashKind::kProcess);
+  listed = true;
+  ASSERT_TRUE(story.world.start(1) && story.ready());
+  story.world.run_for(10s);
+  EXPECT_EQ(story.world.node(1).cluster().nodes.size(), 1U);
+  ASSERT_TRUE(story.up());
+  story.world.run_for(5s);
+  EXPECT_TRUE(story.ask(2, MemberChange{.add = {{2, "127.0.0.1:9002"}, {3, "127.0.0.1:9003"}}}));
+  EXPECT_EQ(code_of(story.ask(2, MemberChange{.add = {{2, "127.0.0.1:1"}}})), Errc::kMemberExists);
+  story.world.crash(1, CrashKind::kProcess);
+  story.world.run_for(5s);
+  EXPECT_EQ(story.get(2, "old"), "1");
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
