@@ -2,16 +2,18 @@
 import asyncio
 import gc
 import pathlib
+import socket
 import ssl
 import unittest
 from datetime import timedelta
+from unittest import mock
 
 from drivers import AsyncioDriver, BlockingDriver
 from fork_and_exit import Exiting, Forking
 from lifecycle import Cancelling, OneNode, Reusing
 from scenarios import Scenarios
 from stage import Stage
-from support import Cluster, SecureCluster, cairn, certificates, url_of, wait_until
+from support import Cluster, SecureCluster, cairn, certificates, free_ports, url_of, wait_until
 
 
 class Blocking(Scenarios, Stage):
@@ -81,6 +83,16 @@ class Idioms(unittest.TestCase):
         with cairn.Client(urls, tls=certificates.path("foreign/ca.pem")) as client:
             self.assertRaises(cairn.TlsError, client.get, "k")
         self.assertRaisesRegex(ValueError, "PEM file", cairn.Client, urls, tls=path + ".absent")
+
+    def test_ANamesLaterAddress_IsReached_IfTheFirstIsSilent(self):
+        # A listener whose queue is full drops further attempts to connect.
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=0)).getsockname()
+        self.enterContext(socket.create_connection(silent))
+        addresses = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", address) for address in (
+            silent, ("127.0.0.1", free_ports(1)[0]), (self.node.host, self.node.http_port))]
+        with mock.patch("socket.getaddrinfo", return_value=addresses):
+            with cairn.Client(f"http://localhost:{self.node.http_port}") as client:
+                self.assertIsNone(client.get("absent"))
 
     def test_Polling_LosesNoEvent_AndAMirrorIsAMapping(self):
         with self.client.watch("poll/") as watch, self.client.mirror("poll/") as mirror:

@@ -13,6 +13,21 @@ from urllib.parse import urlsplit
 from ._threads import in_thread
 
 _READ_BYTES = 1 << 16
+_NEXT_ADDRESS_AFTER = 0.25  # seconds, as RFC 8305 advises
+
+
+async def _connect(family: int, kind: int, protocol: int, _: str, address: Any) -> socket.socket:
+    with contextlib.ExitStack() as on_failure:
+        link = on_failure.enter_context(socket.socket(family, kind, protocol))
+        link.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(link, address)
+        on_failure.pop_all()
+    return link
+
+
+def _close_unused(attempt: asyncio.Task[socket.socket]) -> None:
+    if not attempt.cancelled() and attempt.exception() is None:
+        attempt.result().close()
 
 
 class Endpoint:
@@ -41,19 +56,30 @@ class Endpoint:
         return await asyncio.wrap_future(lookup)
 
     async def connect(self) -> socket.socket:
-        """Tries the host's addresses in turn."""
+        """Begins with the host's next address when one fails or is silent for a moment, and keeps
+        the first connection that is made."""
+        addresses = list(await self._addresses())
+        if len(addresses) == 1:
+            return await _connect(*addresses[0])
         failure = OSError("the host has no address")
-        for family, kind, protocol, _, address in await self._addresses():
-            try:
-                with contextlib.ExitStack() as on_failure:
-                    link = on_failure.enter_context(socket.socket(family, kind, protocol))
-                    link.setblocking(False)
-                    await asyncio.get_running_loop().sock_connect(link, address)
-                    on_failure.pop_all()
-                    return link
-            except OSError as error:
-                failure = error
-        raise failure
+        attempts: set[asyncio.Task[socket.socket]] = set()
+        try:
+            while addresses or attempts:
+                if addresses:
+                    attempts.add(asyncio.create_task(_connect(*addresses.pop(0))))
+                ended, _ = await asyncio.wait(attempts, return_when=asyncio.FIRST_COMPLETED,
+                                              timeout=_NEXT_ADDRESS_AFTER if addresses else None)
+                for attempt in ended:
+                    attempts.remove(attempt)
+                    try:
+                        return attempt.result()
+                    except OSError as error:
+                        failure = error
+            raise failure
+        finally:
+            for attempt in attempts:
+                attempt.cancel()
+                attempt.add_done_callback(_close_unused)
 
 
 class Connection:
