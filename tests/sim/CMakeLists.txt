@@ -6,6 +6,8 @@ foreach(profile membership resharding healing)
 endforeach()
 cairn_add_test(kvsim_regressions kvsim --replay ${CMAKE_CURRENT_SOURCE_DIR}/regressions.txt --jobs 2
                ${options})
+cairn_add_test(kvsim_endless_replay kvsim --replay /dev/zero ${options}
+               PROPERTIES PASS_REGULAR_EXPRESSION "it has more than 1MiB")
 cairn_python_test(kvsim_same_hash same_hash.py $<TARGET_FILE:kvsim> ${options})
 cairn_python_test(kvsim_links links_test.py $<TARGET_FILE:kvsim> ${options})
 

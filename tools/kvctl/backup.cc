@@ -23,37 +23,6 @@
 namespace cairn::tools::ctl {
 namespace {
 
-/// Presents a pipe as a file. A pipe cannot seek, so its bytes can be read only once and in order.
-class PipeFile final : public wal::File {
- public:
-  explicit PipeFile(int file) : file_(file) {}
-
-  wal::Result<std::size_t> read_at(std::uint64_t offset,
-                                   std::span<char> out) const noexcept override {
-    if (offset != at_) return wal::system_error(ESPIPE);
-    std::size_t got = 0;
-    while (got < out.size()) {
-      const ssize_t n = ::read(file_, out.data() + got, out.size() - got);
-      if (n < 0 && errno == EINTR) continue;
-      if (n < 0) return wal::system_error(errno);
-      if (n == 0) break;
-      got += static_cast<std::size_t>(n);
-    }
-    at_ += got;
-    return got;
-  }
-  wal::Result<void> write_at(std::uint64_t, std::span<const char>) noexcept override {
-    return wal::system_error(EBADF);
-  }
-  wal::Result<void> sync() noexcept override { return wal::system_error(EBADF); }
-  wal::Result<std::uint64_t> size() const noexcept override { return wal::system_error(ESPIPE); }
-  wal::Result<void> truncate(std::uint64_t) noexcept override { return wal::system_error(EBADF); }
-
- private:
-  const int file_;
-  mutable std::uint64_t at_ = 0;
-};
-
 const char* backup_target(const Context& context) {
   return context.settings.on("compress") ? "/v1/backup?compress" : "/v1/backup";
 }

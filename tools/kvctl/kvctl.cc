@@ -6,6 +6,7 @@
 #include <array>
 #include <cctype>
 #include <csignal>
+#include <new>
 #include <string_view>
 #include <utility>
 
@@ -399,5 +400,10 @@ Target& Target::with_flag(std::string_view name) {
 }  // namespace cairn::tools::ctl
 
 int main(int argc, char** argv) {
-  return cairn::tools::ctl::kvctl_main(std::vector<std::string>(argv + 1, argv + argc));
+  namespace ctl = cairn::tools::ctl;
+  try {
+    return ctl::kvctl_main(std::vector<std::string>(argv + 1, argv + argc));
+  } catch (const std::bad_alloc&) {
+    return cairn::tools::fail(ctl::kRefused, "out of memory; give kvctl more, or a smaller input");
+  }
 }

@@ -16,6 +16,7 @@
 #include "kv/offline/restore/roll_forward.h"
 #include "tools/kvctl/backup_folder.h"
 #include "tools/kvctl/backup_streams.h"
+#include "tools/kvctl/backup_summary.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/output/progress_line.h"
@@ -30,28 +31,25 @@ namespace {
 
 /// Copies a backup from the pipe `from` into a temporary file, because a restore reads its backup
 /// more than once. The file lies on the disk of `data_dir`, and is unlinked at once, so that it
-/// vanishes with this process. Returns an error message, or an empty string.
-std::string keep_copy(int from, const std::string& data_dir, Descriptor& copy) {
+/// vanishes with this process. The backup is checked as it comes, so that a pipe with something
+/// else cannot fill that disk.
+std::optional<kv::Error> keep_copy(int from, const kv::RestoreOptions& options, Descriptor& copy) {
+  const std::string& data_dir = options.data_dir;
   std::filesystem::path dir(data_dir);
   std::error_code ignored;
   while (!dir.empty() && !std::filesystem::is_directory(dir, ignored)) dir = dir.parent_path();
   std::string name = (dir.empty() ? "." : dir.string()) + "/restore-XXXXXX";
   copy = Descriptor(::mkostemp(name.data(), O_CLOEXEC));
-  if (!copy.open()) return "cannot create " + name + ": " + reason(errno);
+  if (!copy.open()) return kv::Error(kv::Errc::kIo, "cannot create " + name + ": " + reason(errno));
   ::unlink(name.c_str());
   ProgressLine progress("reading:");
-  std::string piece(256u << 10, '\0');
-  for (std::uint64_t done = 0;;) {
-    const ssize_t n = ::read(from, piece.data(), piece.size());
-    if (n == 0) return "";
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return "cannot read the backup: " + reason(errno);
-    const auto size = static_cast<std::size_t>(n);
-    if (!write_whole(copy.number(), std::string_view(piece).substr(0, size)))
-      return "not enough free space for a copy of the backup beside " + data_dir + ": " +
-             reason(errno);
-    progress.show(done += size, 0);
-  }
+  const auto pipe = std::make_shared<PipeFile>(from, copy.number());
+  const auto checked = check_backup(kv::BackupFile::of(stream_name(options.backup), pipe, 0),
+                                    [&](std::uint64_t done, auto) { progress.show(done, 0); });
+  if (pipe->copy_error() != 0)
+    return kv::Error(kv::Errc::kIo, "not enough free space for a copy of the backup beside " +
+                                        data_dir + ": " + reason(pipe->copy_error()));
+  return checked ? std::nullopt : std::optional(checked.error());
 }
 
 /// Fills `options` from the command's flags. Returns an error message if a flag is missing or
@@ -163,8 +161,7 @@ kv::Result<kv::BackupFile> open_to_restore(wal::FileSystem& files,
   const auto stream = open_stream(options.backup);
   if (!stream) return kv::BackupFile::open(files, options.backup);
   if (!stream->open()) return kv::Error(kv::Errc::kIo, "cannot read " + options.backup);
-  if (auto wrong = keep_copy(stream->number(), options.data_dir, copy); !wrong.empty())
-    return kv::Error(kv::Errc::kIo, wrong);
+  if (auto wrong = keep_copy(stream->number(), options, copy)) return *wrong;
   auto file = files.open("/proc/self/fd/" + std::to_string(copy.number()), wal::OpenMode::kRead);
   if (!file) return kv::Error(kv::Errc::kIo, "cannot read a copy: " + file.error().message());
   const auto size = (*file)->size();

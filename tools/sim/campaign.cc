@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <fstream>
 #include <sstream>
 
 #include "tools/lib/text/file_text.h"
+#include "tools/lib/text/read_file.h"
 #include "tools/sim/shrink.h"
 
 namespace cairn::sim_tool {
@@ -150,14 +150,14 @@ int run_seeds(const SimOptions& options) {
 }
 
 int replay_file(const SimOptions& options) {
-  std::ifstream in(options.replay);
-  if (!in) {
-    std::fprintf(stderr, "error: %s cannot be read\n", options.replay.c_str());
+  constexpr std::size_t kReplayBytesMax = 1u << 20;
+  std::string why;
+  const auto bytes = tools::read_file(options.replay, kReplayBytesMax, why);
+  if (!bytes) {
+    std::fprintf(stderr, "error: %s\n", why.c_str());
     return 2;
   }
-  std::ostringstream bytes;
-  bytes << in.rdbuf();
-  std::istringstream lines(tools::plain_file_text(bytes.str()));
+  std::istringstream lines(tools::plain_file_text(*bytes));
   std::vector<kv::sim::RunRequest> requests;
   for (std::string line; std::getline(lines, line);) {
     if (line.substr(0, line.find('#')).find_first_not_of(" \t") == std::string::npos) continue;

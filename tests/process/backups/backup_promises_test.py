@@ -305,7 +305,7 @@ class Restores(Story):
         node = cluster.nodes[0]
         command = [os.path.join(BIN, "kvctl"), "restore", "-", "--data-dir", node.data_dir]
         with subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0) as restore:
-            restore.stdin.write(bytes(1 << 20))
+            wait_until(lambda: any(pathlib.Path(node.data_dir).glob("*")), 10, "it has begun")
             restore.kill()
         started = subprocess.run(node.command(), capture_output=True, timeout=10 * PATIENCE)
         self.assertIn(b"unfinished restore", started.stderr)

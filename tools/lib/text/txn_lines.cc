@@ -28,6 +28,10 @@ constexpr const char* kOperationForms =
     "\"add KEY NUMBER [ttl TIME] [keep_ttl]\" or "
     "\"delete_prefix PREFIX\" ('' all for all keys); put quotes around words with blanks";
 constexpr std::string_view kWordBlanks = " \t";
+// No line or transaction that a node can be set to take is beyond these.
+constexpr std::size_t kLineWordsMax = 16;
+constexpr std::size_t kTxnLinesMax = 4 * 65'536;
+constexpr std::size_t kTxnLinesBytesMax = 16u << 20;
 
 std::string keyword_of(std::string word) {
   for (char& c : word)
@@ -91,7 +95,7 @@ Complaint take_quoted(std::string_view& rest, std::string& word) {
 /// A quote counts only around a whole word, or around the key in "if version(KEY)". Elsewhere it
 /// is a part of the word, so an apostrophe, a JSON value or a function call needs no escape.
 Complaint split_words(std::string_view rest, Words& words) {
-  while (!rest.empty()) {
+  while (!rest.empty() && words.size() < kLineWordsMax) {
     const std::string_view bare = rest.substr(0, rest.find_first_of(kWordBlanks));
     const bool is_subject =
         words.size() == 1 && (keyword_of(words[0]) == "if" || keyword_of(words[0]) == "and");
@@ -262,11 +266,17 @@ class TxnParts {
 
 std::optional<boost::json::object> parse_txn_lines(std::string_view text, std::string& why) {
   TxnParts parts;
+  std::size_t lines = 0, bytes = 0;
   for (std::size_t number = 1; !text.empty(); ++number) {
     const std::size_t end = std::min(text.find('\n'), text.size());
     const std::string_view line = without_blanks(text.substr(0, end));
     text.remove_prefix(std::min(end + 1, text.size()));
     if (line.empty() || line.front() == '#') continue;
+    bytes += line.size();
+    if (++lines > kTxnLinesMax || bytes > kTxnLinesBytesMax) {
+      why = "line " + std::to_string(number) + ": the transaction is larger than any node takes";
+      return std::nullopt;
+    }
     Words words;
     Complaint complaint = split_words(line, words);
     if (complaint.empty()) complaint = parts.add(std::move(words));
