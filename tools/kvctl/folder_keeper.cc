@@ -129,6 +129,12 @@ bool FolderKeeper::finish_listing(const std::string& revision, bool filtered) {
   listing_ = false;
   run_due_commands();
   check_path();
+  // A sync that has been in step goes on, so that one new key cannot stop it on every machine.
+  const std::size_t foreign = folder_.keys_with(transfer::SyncedFolder::Lack::kForeignFile);
+  if (!std::exchange(has_listed_, true) && foreign > 0)
+    throw transfer::Failure(shown_ + " has " + kv::count_text(foreign, "file") +
+                            " of somebody else where a key belongs. Move away what is named "
+                            "above, and start kvctl again");
   tell_state(stale);
   return true;
 }
@@ -168,7 +174,8 @@ void FolderKeeper::tell_state(const std::vector<std::string>& stale) const {
   if (!stale.empty())
     say("warning: " + shown_ +
         " keeps files that may be stale, of keys that you cannot read:" + names);
-  const std::size_t blocked = folder_.keys_with(Lack::kPathTaken);
+  const std::size_t blocked =
+      folder_.keys_with(Lack::kPathTaken) + folder_.keys_with(Lack::kForeignFile);
   const std::size_t pathless = folder_.keys_with(Lack::kNoPath);
   if (blocked > 0)
     say("warning: " + shown_ + " is not in step: something else is in the way of " +

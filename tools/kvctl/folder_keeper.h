@@ -80,6 +80,7 @@ class FolderKeeper {
   transfer::SyncedFolder folder_;
   ReadRights rights_;
   bool listing_ = true;
+  bool has_listed_ = false;
   std::string source_;    // of this listing; empty until its first event
   std::string trusted_;   // a changed source whose listing has had the keys of enough files
   bool doubted_ = false;  // This listing is withheld, and only shows which keys its source has.

@@ -149,6 +149,7 @@ class WatchFollower {
       cursor_ = event->id;
       begun_ = true;
       if (!tell_unfinished()) return false;
+      has_progressed_ = has_progressed_ || progress;
       if (progress && folder_ != nullptr && folder_->is_listing() && !finish_listing(revision))
         return read_again("the source has changed");
     }
@@ -212,11 +213,21 @@ class WatchFollower {
     return true;
   }
 
+  /// The present items come in the order of their keys, so no revision resumes among them.
+  [[nodiscard]] std::string advice_on_resuming(std::uint64_t revision) const {
+    if (!context_.settings.on("initial") || has_progressed_)
+      return "resume with --after " + std::to_string(revision - 1) +
+             (context_.settings.on("initial") ? " in place of --initial" : "");
+    return "it is one of the present items, so begin again with --initial";
+  }
+
   int tell(const KeyChange& change, boost::json::object& data) {
     const auto& [event, key, value, revision] = change;
     if (context_.settings.given("exec")) {
-      if (folder_ == nullptr) (void)run_watch_command(context_.settings.text("exec"), change);
-      return kDone;
+      if (folder_ != nullptr || run_watch_command(context_.settings.text("exec"), change))
+        return kDone;
+      return fail(kRefused, "the event of " + printable(key) + " was not handled; " +
+                                advice_on_resuming(json_number(data, "revision")));
     }
     // Files often hold secrets, which do not belong into the log of a service.
     if (folder_ != nullptr && !context_.settings.given("output")) return kDone;
@@ -244,6 +255,7 @@ class WatchFollower {
   std::string cursor_;
   bool begun_ = false;  // From then on it outlasts any outage.
   bool connected_ = false;
+  bool has_progressed_ = false;
   std::string opening_;  // what a stream has sent before its first event
   bool filtered_ = false;
   bool rereading_ = false;  // The stream was ended in order to read all keys again.
@@ -299,7 +311,7 @@ Verb watch_verb() {
            switch_flag("latest", "leave out what has been replaced when it would be read"),
            text_flag("exec", "COMMAND",
                      "run it for each event, with CAIRN_EVENT, CAIRN_KEY, CAIRN_VALUE and "
-                     "CAIRN_REVISION set and the value on stdin"),
+                     "CAIRN_REVISION set and the value on stdin; a failure ends the watch"),
            path_flag("to-dir", "DIR",
                      "keep a file for each key in this folder, and replace each atomically"),
            switch_flag("once", "with --to-dir: end as soon as the folder is in step"),

@@ -1,6 +1,7 @@
 #include "tools/kvctl/watch_command.h"
 
 #include <cstddef>
+#include <optional>
 
 #include "tools/kvctl/kvctl.h"
 #include "tools/lib/process/child_process.h"
@@ -10,10 +11,10 @@ namespace {
 
 constexpr std::size_t kVariableBytesMax = 100'000;  // Linux refuses a variable of 128 KiB
 
-std::string as_variable(const std::string& bytes) {
-  const bool fits = bytes.size() <= kVariableBytesMax && bytes.find('\0') == std::string::npos;
-  if (!fits) say("warning: CAIRN_KEY or CAIRN_VALUE cannot hold this and is empty; use stdin");
-  return fits ? bytes : "";
+std::optional<std::string> as_variable(const std::string& name, const std::string& bytes) {
+  if (bytes.size() <= kVariableBytesMax && bytes.find('\0') == std::string::npos) return bytes;
+  say("warning: " + name + " is unset, since a variable cannot hold a zero byte or so much text");
+  return std::nullopt;
 }
 
 }  // namespace
@@ -22,8 +23,8 @@ std::string as_variable(const std::string& bytes) {
 bool run_watch_command(const std::string& command, const KeyChange& change) {
   ChildProcess child({{"/bin/sh", "-c", command},
                       {{"CAIRN_EVENT", change.event},
-                       {"CAIRN_KEY", as_variable(change.key)},
-                       {"CAIRN_VALUE", as_variable(change.value)},
+                       {"CAIRN_KEY", as_variable("CAIRN_KEY", change.key)},
+                       {"CAIRN_VALUE", as_variable("CAIRN_VALUE", change.value)},
                        {"CAIRN_REVISION", change.revision}},
                       change.value});
   if (!child.failure().empty()) throw WatchEnded(fail(kRefused, child.failure()));

@@ -9,11 +9,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
-#include <filesystem>
-#include <system_error>
 
 #include "tools/lib/output/console.h"
 #include "tools/transfer/record.h"
+#include "wal/posix_file_system.h"
 
 namespace cairn::tools::transfer {
 namespace {
@@ -84,9 +83,8 @@ SyncedFolder::SyncedFolder(const std::string& path, const std::string& prefix, b
     : root_path_(path),
       hidden_prefix_(prefix.substr(0, prefix.rfind('/') + 1)),
       runs_commands_(runs_commands) {
-  std::error_code error;
-  std::filesystem::create_directories(path, error);
-  if (error) throw Failure("cannot create " + in_quotes(path) + ": " + error.message());
+  if (const auto made = wal::PosixFileSystem().create_directories(path); !made)
+    throw Failure("cannot create " + in_quotes(path) + ": " + made.error().message());
   root_ = Descriptor(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!root_.is_open()) throw_system_failure("cannot open " + in_quotes(path));
   if (::flock(root_.number(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
@@ -226,8 +224,18 @@ void SyncedFolder::put(const std::string& key, std::string_view value) {
     lacks_[path] = Lack::kPathTaken;
     return;
   }
-  if (listed_.insert_or_assign(path, true).second) add_to_manifest(path);
   const Descriptor own_folder = open_subfolder(folders.back().number(), parts.back());
+  const int folder = (own_folder.is_open() ? own_folder : folders.back()).number();
+  const char* const name = own_folder.is_open() ? kFolderValueFile : parts.back().c_str();
+  const Descriptor old = open_regular_file(folder, name);
+  const bool is_right = old.is_open() && old.read_all(value.size(), shown(path)) == value;
+  if (!is_right && !listed_.contains(path) && mode_of_entry(folder, name) != 0) {
+    say("warning: kvctl has not written " + shown(path) + ", and does not replace it by the key " +
+        in_quotes(key));
+    lacks_[path] = Lack::kForeignFile;
+    return;
+  }
+  if (listed_.insert_or_assign(path, true).second) add_to_manifest(path);
   // The folders above it now hold a key's file, so they stand in nobody's way.
   for (std::size_t depth = 1; depth <= parts.size(); ++depth)
     lacks_.erase(first_parts(parts, depth));
@@ -236,10 +244,7 @@ void SyncedFolder::put(const std::string& key, std::string_view value) {
         " goes to the file " + kFolderValueFile + " in it");
     lacks_[path] = Lack::kPathTaken;
   }
-  const int folder = (own_folder.is_open() ? own_folder : folders.back()).number();
-  const char* const name = own_folder.is_open() ? kFolderValueFile : parts.back().c_str();
-  const Descriptor old = open_regular_file(folder, name);
-  if (old.is_open() && old.read_all(value.size(), shown(path)) == value) return;
+  if (is_right) return;
   owe_command(path);
   replace_file(folder, name, value, path);
 }

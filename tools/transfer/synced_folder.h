@@ -1,7 +1,8 @@
 // A folder with a file for each key below a prefix.
 //
 // Every path is opened part by part from the folder's own descriptor, and no symbolic link is
-// followed, so no key leads outside. Only files that a SyncedFolder has written are ever removed.
+// followed, so no key leads outside. Only files that a SyncedFolder has written are ever replaced
+// or removed.
 #pragma once
 
 #include <cstddef>
@@ -31,7 +32,8 @@ inline constexpr const char* kFolderValueFile = ".cairn-value";
 
 class SyncedFolder {
  public:
-  /// Creates and locks the folder. A file's path is its key behind the last slash of the prefix.
+  /// Locks the folder, and creates it for this user alone if it is missing.
+  /// A file's path is its key behind the last slash of the prefix.
   /// With `runs_commands` a key is owed a command from just before its file changes.
   SyncedFolder(const std::string& path, const std::string& prefix, bool runs_commands);
 
@@ -61,12 +63,13 @@ class SyncedFolder {
   /// Lets a key count as present or absent in this listing, and leaves its file alone.
   void note_listed(const std::string& key, bool present);
   /// Why a key has no file at its path.
-  enum class Lack { kNoPath, kPathTaken };
+  enum class Lack { kNoPath, kPathTaken, kForeignFile };
   /// Counts such keys since begin_listing().
   [[nodiscard]] std::size_t keys_with(Lack lack) const;
 
   /// Replaces the file atomically. A key that cannot have one is skipped with a warning.
   /// A file that is right already stays untouched, so that nobody reloads it after a restart.
+  /// It then counts as written, while one with other content that was never written is left alone.
   void put(const std::string& key, std::string_view value);
   void remove(const std::string& key);
 

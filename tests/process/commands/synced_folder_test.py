@@ -63,10 +63,37 @@ class SyncedFolder(Transfer):
         unsafe = ["../outside/x", f"{self.folder}/outside/y", "a//b", "a/./b", "a/", "", "a\0b",
                   "x" * 256, ".cairn-files", "to-folder/file"]
         self.load(lines((f"u/{key}", "v") for key in [*unsafe, "to-file", "..."]))
-        self.kvctl("watch", "u/", "--to-dir", "copy", "--once")
+        self.kvctl("watch", "u/", "--to-dir", "copy", "--once", status=1)
+        self.assertIn('has not written "copy/to-file"', self.said)
         self.assertEqual(self.said.count("no file"), len(unsafe), self.said)
         self.assertEqual(files_in(self.folder),
-                         {"outside/file": b"mine", "copy/to-file": b"v", "copy/...": b"v"})
+                         {"outside/file": b"mine", "copy/to-file": b"mine", "copy/...": b"v"})
+
+    def test_a_file_of_somebody_else_stays_and_fails_the_first_sync(self):
+        self.load("conf=new\nsame=1\nother=2", "--prefix", "own/")
+        (self.folder / "copy").mkdir()
+        (self.folder / "copy/conf").write_text("mine")
+        (self.folder / "copy/same").write_text("1")
+        for flags in (("--once",), ("--count", "4")):
+            self.kvctl("watch", "own/", "--to-dir", "copy", *flags, status=1)
+            self.assertIn('has not written "copy/conf"', self.said)
+        self.await_files({"conf": b"mine", "same": b"1", "other": b"2"})
+        (self.folder / "copy/conf").rename(self.folder / "copy/later")
+        watch = self.start("watch", "own/", "--to-dir", "copy")
+        await_saying(watch, "in step")
+        self.put("own/later", b"3")
+        await_saying(watch, 'has not written "copy/later"')
+        self.put("own/same", b"4")
+        self.await_files({"conf": b"new", "same": b"4", "other": b"2", "later": b"mine"})
+
+    def test_a_new_folder_is_private_and_a_prepared_one_keeps_its_mode(self):
+        self.addCleanup(os.umask, os.umask(0o022))
+        self.put("private/password", b"secret")
+        (self.folder / "prepared").mkdir(0o750)
+        for path, mode in (("new/copy/", 0o700), ("prepared", 0o750)):
+            self.kvctl("watch", "private/", "--to-dir", path, "--once")
+            self.assertEqual((self.folder / path).stat().st_mode & 0o777, mode)
+        self.assertEqual((self.folder / "prepared/password").stat().st_mode & 0o777, 0o644)
 
     def test_a_restart_removes_only_its_own_stale_files_and_rewrites_nothing(self):
         self.load("kept=1\ngone=2\nsub/gone=3", "--prefix", "again/")
@@ -104,6 +131,26 @@ class AcrossPartitions(SyncedFolder):
 
 
 class Commands(Transfer):
+    def test_without_a_folder_a_failed_command_ends_the_watch_and_says_where_to_resume(self):
+        for name in "abc":
+            self.put(f"job/{name}", b"")
+        fail_at_b = ("--exec", "test $CAIRN_KEY != job/b && echo $CAIRN_KEY")
+        done = self.kvctl("watch", "job/", "--after", "0", "--count", "3", *fail_at_b, status=1)
+        after = self.said.rpartition("resume with --after ")[2].strip()
+        done += self.kvctl("watch", "job/", "--after", after, "--count", "2",
+                           "--exec", "echo $CAIRN_KEY")
+        self.assertEqual(done.split(), ["job/a", "job/b", "job/c"])
+        self.kvctl("watch", "job/", "--initial", "--count", "3", *fail_at_b, status=1)
+        self.assertIn("begin again with --initial", self.said)
+
+    def test_a_value_that_no_variable_can_hold_leaves_it_unset(self):
+        self.environment["CAIRN_VALUE"] = "inherited"
+        for name, value in (("binary", b"a\0b"), ("empty", b""), ("long", b"x" * 100_001)):
+            self.put(f"fit/{name}", value)
+        printed = self.kvctl("watch", "fit/", "--initial", "--count", "3",
+                             "--exec", 'echo "${CAIRN_VALUE-unset}" $(wc -c)')
+        self.assertEqual(printed.splitlines(), ["unset 3", " 0", "unset 100001"])
+
     def test_exec_runs_for_changed_files_and_its_failure_counts(self):
         sync = ("watch", "e/", "--to-dir", "copy", "--once", "--exec")
         tell = 'echo "$CAIRN_EVENT $CAIRN_KEY"'

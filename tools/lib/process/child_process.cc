@@ -70,7 +70,7 @@ std::vector<std::string> environment_of(const ChildCommand& command) {
   for (const auto& [name, value] : command.variables) {
     const std::string head = name + "=";
     std::erase_if(entries, [&head](const std::string& entry) { return entry.starts_with(head); });
-    entries.push_back(head + value);
+    if (value) entries.push_back(head + *value);
   }
   return entries;
 }

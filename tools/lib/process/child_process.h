@@ -16,9 +16,10 @@
 namespace cairn::tools {
 
 struct ChildCommand {
-  std::vector<std::string> words;                              // the program is looked up in PATH
-  std::vector<std::pair<std::string, std::string>> variables;  // added to the environment
-  std::optional<std::string> input{};                          // none: the program's own stdin
+  std::vector<std::string> words;  // the program is looked up in PATH
+  /// They are added to the environment. One without a value is removed from it.
+  std::vector<std::pair<std::string, std::optional<std::string>>> variables;
+  std::optional<std::string> input{};  // none: the program's own stdin
   /// What the command leaves running when it exits is ended too, and counts as the command until
   /// then. After a signal that is always so.
   bool ends_leftovers = false;
