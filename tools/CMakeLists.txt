@@ -126,6 +126,7 @@ configure_file(bench/report/page/page.cc.in bench_page.cc @ONLY)
 target_sources(cairn_bench_load PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/bench_page.cc)
 
 cairn_library(transfer
+  transfer/csv_doubts.cc
   transfer/csv_format.cc
   transfer/csv_rows.cc
   transfer/env_format.cc
@@ -134,6 +135,7 @@ cairn_library(transfer
   transfer/json_formats.cc
   transfer/json_input.cc
   transfer/plan.cc
+  transfer/properties_format.cc
   transfer/record.cc
   transfer/session.cc
   transfer/sorter.cc

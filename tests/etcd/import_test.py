@@ -82,7 +82,7 @@ class Story(unittest.TestCase):
         self.assertEqual(self.imported()["unchanged"], 1203)
 
         self.source.call("kv/deleterange", key=b64("empty"))
-        self.assertEqual(self.imported("--prune", "--within", "")["deleted"], 1)
+        self.assertEqual(self.imported("--prune", "--all")["deleted"], 1)
         self.source.call("lease/grant", ID=90, TTL=90 * 86400)
         self.imported()
         self.assertEqual(self.target.call("lease/timetolive", ID=90)["grantedTTL"], str(90 * 86400))
@@ -181,7 +181,7 @@ class Story(unittest.TestCase):
 
     def test_another_cluster_at_the_same_address_ends_the_import(self):
         put(self.source, "a")
-        follower = self.following("--prune", "--within", "")
+        follower = self.following("--prune", "--all")
         with killed(self.source):
             shutil.rmtree(self.source.data_dir)
             self.source.cluster.flags = ["--initial-cluster-token", "another"]

@@ -25,7 +25,7 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
              hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
              coordination access limits holdings audit secrets console_files caches service_user
              copies restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
-             trust sites io_threads healing)
+             trust sites io_threads healing huge_inputs)
   file(GLOB command RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */${name}_test.py)
   if(name STREQUAL soak)
     set(command soak.py --rounds 12)  # its short form

@@ -144,7 +144,7 @@ std::string written_prefix(const Settings& settings) {
 /// These four return what is wrong with the flags, if anything.
 std::optional<std::string> read_table_flags(const Settings& settings, ImportRequest& request) {
   using transfer::Format, transfer::Quoting;
-  for (const char* flag : {"key-column", "value-column", "quoting"}) {
+  for (const char* flag : {"key-column", "value-column", "quoting", "total-row"}) {
     if (!settings.given(flag)) continue;
     if (request.etcd || request.reading.format.value_or(Format::kCsv) != Format::kCsv)
       return settings.where(flag) + " is only for a table, which is --format csv";
@@ -158,6 +158,9 @@ std::optional<std::string> read_table_flags(const Settings& settings, ImportRequ
        {std::pair{"csv", Quoting::kCsv}, {"none", Quoting::kNone}, {"copy", Quoting::kCopy}})
     if (settings.text("quoting") == word) csv.quoting = quoting;
   if (settings.given("quoting") && !csv.quoting) return "--quoting is csv, none or copy";
+  if (settings.text("total-row") == "skip") csv.total_row = transfer::TotalRow::kSkip;
+  if (settings.text("total-row") == "keep") csv.total_row = transfer::TotalRow::kKeep;
+  if (settings.given("total-row") && !csv.total_row) return "--total-row is skip or keep";
   return std::nullopt;
 }
 
@@ -172,7 +175,7 @@ std::optional<std::string> read_source_flags(const Context& context, ImportReque
   if (settings.given("format")) {
     request.reading.format = transfer::format_named(settings.text("format"));
     if (!request.reading.format)
-      return "--format is jsonl, json, csv, env, consul, etcd, scan or dir";
+      return "--format is jsonl, json, csv, env, properties, consul, etcd, scan or dir";
   }
   const std::string& symlinks = settings.text("symlinks");
   if (symlinks == "follow")
@@ -196,9 +199,16 @@ std::optional<std::string> read_key_flags(const Settings& settings,
   if (settings.on("prune") && !read.empty() && !options.within.starts_with(covered))
     return "--within would let --prune delete keys that --source-prefix does not read: leave it "
            "out";
-  if (settings.on("prune") && options.within.empty() && !settings.given("within"))
-    return "--prune needs --prefix or --within to say where it may delete; --within '' is every "
-           "key there is";
+  if (settings.on("all")) {
+    if (settings.on("prune")) return std::nullopt;
+    return "--all goes with --prune";
+  }
+  if (settings.on("prune") && options.within.empty())
+    return "--prune would delete every key that the source lacks: say where with --prefix or "
+           "--within, or give --all";
+  for (const char* flag : {"prefix", "within", "source-prefix"})
+    if (settings.given(flag) && settings.text(flag).empty())
+      return settings.where(flag) + " is empty: name a prefix, or leave the flag out";
   return std::nullopt;
 }
 
@@ -216,8 +226,8 @@ std::optional<std::string> read_lease_flag(const Settings& settings,
   return std::nullopt;
 }
 
-transfer::Format stage_source(const ImportRequest& request, bool prune, transfer::Session& session,
-                              transfer::Staging& staging) {
+transfer::SourceReport stage_source(const ImportRequest& request, bool prune,
+                                    transfer::Session& session, transfer::Staging& staging) {
   transfer::SourceReport report;
   bool has_asked = false;
   {
@@ -231,7 +241,6 @@ transfer::Format stage_source(const ImportRequest& request, bool prune, transfer
   }
   staging.finish();
   for (const std::string& warning : report.warnings) say("warning: " + warning);
-  // An export that has failed leaves an empty file or pipe.
   if (prune && staging.records() == 0)
     throw transfer::BadInput(
         "it has no keys, so --prune would delete all; kvctl del --prefix does that");
@@ -240,7 +249,7 @@ transfer::Format stage_source(const ImportRequest& request, bool prune, transfer
     throw transfer::BadInput("it is incomplete, so --prune would delete too much");
   say("read " + kv::count_text(staging.records(), "key") + " as " +
       std::string(name_of(report.format)));
-  return report.format;
+  return report;
 }
 
 const char* action_name(Action action) {
@@ -339,11 +348,12 @@ transfer::Plan plan_import(const Settings& settings, const ImportRequest& reques
                            transfer::Session& session) {
   try {
     transfer::Staging staging(request.staging);
-    const transfer::Format format = stage_source(request, settings.on("prune"), session, staging);
+    const auto report = stage_source(request, settings.on("prune"), session, staging);
     return make_plan(session, staging,
                      {.prune = settings.on("prune"),
                       .keep_old_values = settings.on("dry-run"),
-                      .from_folder = format == transfer::Format::kTree});
+                      .from_folder = report.format == transfer::Format::kTree,
+                      .keeps_lifetimes = !report.has_lifetimes && !request.etcd});
   } catch (const transfer::BadInput& mistake) {
     const std::string name = request.source == "-" ? "stdin" : printable(request.source);
     throw transfer::Failure(name + ": " + mistake.what() + " (nothing was written)");
@@ -351,20 +361,21 @@ transfer::Plan plan_import(const Settings& settings, const ImportRequest& reques
 }
 
 /// A prefix that ends inside a word also covers its neighbours: `app` has `app-dev/` and `apple`.
-void warn_of_wide_prune(const std::string& within, const transfer::Plan& plan) {
-  if (within.empty() || std::ispunct(static_cast<unsigned char>(within.back())) != 0) return;
-  std::uint64_t outside = 0;
-  std::string example;
-  plan.for_each([&](const Change& change) {
-    if (change.action != Action::kDelete || change.record.key.starts_with(within + '/')) return;
-    if (++outside == 1) example = transfer::in_quotes(change.record.key);
+/// As --prefix it also makes `appA` of `A`, which would then replace `app/A`.
+void refuse_wide_prune(const std::string& within, const transfer::Plan& plan) {
+  if (plan.count(Action::kDelete) == 0) return;
+  if (std::ispunct(static_cast<unsigned char>(within.back())) != 0) return;
+  std::optional<Change> outside;
+  plan.for_each([&](Change&& change) {
+    if (change.action == Action::kSkip || change.record.key.starts_with(within + '/')) return;
+    if (!outside || outside->action != Action::kDelete) outside = std::move(change);
   });
-  std::string text = "warning: " + transfer::in_quotes(within) +
-                     " does not end with a slash, so --prune covers every key that begins so";
-  if (outside > 0)
-    text += ". Keys outside " + transfer::in_quotes(within + '/') +
-            " that it deletes: " + std::to_string(outside) + ", such as " + example;
-  say(text);
+  if (outside)
+    throw transfer::Failure(
+        transfer::in_quotes(within) + " does not end with a slash, so this import would " +
+        action_name(outside->action) + ' ' + transfer::in_quotes(outside->record.key) +
+        ". Nothing was written; add the slash, or give --all to prune every "
+        "key that begins so");
 }
 
 /// `etcd` is null unless the source is a running etcd.
@@ -372,7 +383,7 @@ int import_once(const Context& context, const ImportRequest& request, transfer::
                 transfer::EtcdImport* etcd) {
   const Settings& settings = context.settings;
   transfer::Plan plan = plan_import(settings, request, session);
-  if (settings.on("prune")) warn_of_wide_prune(request.staging.within, plan);
+  if (!settings.on("all")) refuse_wide_prune(request.staging.within, plan);
   if (const std::uint64_t skipped = plan.count(Action::kSkip); skipped > 0)
     say("keys that are left alone because they have or had a lease: " + std::to_string(skipped));
   if (!settings.on("dry-run")) {
@@ -451,16 +462,19 @@ Verb import_verb() {
           {text_flag("from", "SOURCE",
                      "the source, in place of the argument; without either, stdin"),
            text_flag("format", "FORMAT",
-                     "jsonl, json, csv, env, consul, etcd, scan or dir; else the content says"),
+                     "jsonl, json, csv, env, properties, consul, etcd, scan or dir; else the "
+                     "content says"),
            text_flag("key-column", "NAME",
                      "of a table: the title or the number of the keys' column"),
            text_flag("value-column", "NAME", "likewise for the values"),
            text_flag("quoting", "csv|none|copy",
                      "of a table: CSV's quotes; none, as by sqlite3 -tabs and psql -A; or the "
                      "backslashes of PostgreSQL's COPY"),
+           text_flag("total-row", "skip|keep", "of a table: what becomes of a last row of sums"),
            text_flag("prefix", "P", "put this before every key"),
            text_flag("strip-prefix", "P", "first take this from the beginning of every key"),
            switch_flag("prune", "delete the keys below --prefix or --within that the source lacks"),
+           switch_flag("all", "let --prune cover all keys, or a prefix that ends inside a word"),
            text_flag("within", "P", "all keys must begin so, and --prune deletes only there"),
            switch_flag("dry-run", "show the differences and write nothing"),
            switch_flag("atomic", "fail if the changes do not fit into one transaction"),

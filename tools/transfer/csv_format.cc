@@ -6,6 +6,7 @@
 #include "http/text/json_text.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
+#include "tools/transfer/csv_doubts.h"
 #include "tools/transfer/csv_rows.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"
@@ -23,6 +24,7 @@ struct CsvLayout {
   CsvRow header{};  // without cells: there is none
   std::size_t key = 0, value = 1;
   std::size_t width = 2;  // No row has more columns.
+  std::optional<std::size_t> ttl{};
 };
 
 /// The beginning of a table, which shows its layout.
@@ -155,8 +157,8 @@ std::optional<char> declared_separator(TextInput& text) {
   return separator;
 }
 
-void warn_of_other_columns(const CsvLayout& layout, const CsvOptions& options,
-                           SourceReport& report) {
+/// Finds the column of the ttls, and warns of the rest.
+void read_other_titles(CsvLayout& layout, const CsvOptions& options, SourceReport& report) {
   CsvRow others = layout.header;
   others.cells[layout.key].clear();
   others.cells[layout.value].clear();
@@ -167,7 +169,12 @@ void warn_of_other_columns(const CsvLayout& layout, const CsvOptions& options,
     if (others.column(title) && (chosen->empty() || !is_told_apart))
       throw BadInput(layout.header.line, "two columns are named " + title + "; rename one");
   }
-  if (const std::string titles = titles_of(layout.header, {layout.key, layout.value});
+  layout.ttl = others.column("ttl");
+  if (layout.ttl) others.cells[*layout.ttl].clear();
+  if (others.column("ttl")) throw BadInput(others.line, "two columns are named ttl; rename one");
+  report.has_lifetimes = layout.ttl.has_value();
+  if (const std::string titles =
+          titles_of(layout.header, {layout.key, layout.value, layout.ttl.value_or(layout.key)});
       !titles.empty())
     report.warnings.push_back("columns that are left out: " + titles);
 }
@@ -187,6 +194,17 @@ bool is_rule(const CsvRow& row) {
   return all.find_first_not_of("-+: ") == std::string::npos && std::ranges::count(all, '-') >= 3;
 }
 
+/// An empty cell gives 0, which is permanent.
+std::uint64_t ttl_of(const CsvRow& row, std::size_t column) {
+  const std::string cell(column < row.cells.size() ? without_blanks(row.cells[column]) : "");
+  if (cell.empty()) return 0;
+  const std::optional<std::uint64_t> milliseconds = parse_ttl(cell);
+  if (!milliseconds || *milliseconds > kTtlMillisecondsMax) throw BadInput(row.line, kTtlOfKey);
+  if (cell.size() > 4 && cell[cell.size() - 4] == '.' && parse_number(cell.substr(cell.size() - 3)))
+    throw BadInput(row.line, "the point in its ttl may separate thousands; write whole seconds");
+  return *milliseconds;
+}
+
 Record record_of(CsvRow row, const CsvLayout& layout) {
   if (row.width() > layout.width)
     throw BadInput(
@@ -196,6 +214,7 @@ Record record_of(CsvRow row, const CsvLayout& layout) {
     throw BadInput(row.line, "it has too few columns for a key and a value");
   Record record{
       .key = row.cells[layout.key], .value = std::move(row.cells[layout.value]), .line = row.line};
+  if (layout.ttl) record.ttl_ms = ttl_of(row, *layout.ttl);
   if (record.key.empty()) throw BadInput(row.line, "a key cannot be empty");
   if (!http::is_utf8(record.key) || !http::is_utf8(record.value))
     throw BadInput(row.line, "it is not UTF-8 text; save the file as CSV UTF-8");
@@ -205,23 +224,12 @@ Record record_of(CsvRow row, const CsvLayout& layout) {
 /// Tells where cells are not stored as the file has them, or may have been meant otherwise.
 class CellWarnings {
  public:
-  CellWarnings(const CsvLayout& layout, CsvDialect dialect) : layout_(layout), dialect_(dialect) {}
+  explicit CellWarnings(const CsvLayout& layout) : layout_(layout) {}
 
   void look_at(const CsvRow& row) {
     if (row.is_padded)
       note(row, layout_.header.is_padded ? "blanks around a cell are left out, as in the header"
                                          : "blanks around a cell are stored");
-    if (row.has_quoted_cell && dialect_.is_in_doubt())
-      note(row,
-           "the quotes around a cell are taken away, and keep separators and line ends within it. "
-           "Say --quoting csv if that is right, --quoting none for the output of sqlite3 or psql, "
-           "or --quoting copy for that of COPY");
-    if (row.has_backslash && dialect_.is_in_doubt())
-      note(row,
-           "a backslash is stored as it is. Say --quoting copy for the output of PostgreSQL's "
-           "COPY, and otherwise --quoting none or --quoting csv");
-    if (row.lost_carriage_return)
-      note(row, "a line end within a cell is stored as \\n, without its carriage return");
     if (std::ranges::count(row.nulls, layout_.value) != 0)
       note(row, "NULL is stored as an empty value");
   }
@@ -245,8 +253,30 @@ class CellWarnings {
   }
 
   const CsvLayout& layout_;
-  const CsvDialect dialect_;
   std::vector<Finding> findings_;
+};
+
+/// Passes records on. It holds back one that names a sum, until it is known whether that is last.
+class TotalRowFilter {
+ public:
+  explicit TotalRowFilter(const RecordSink& sink) : sink_(sink) {}
+
+  void add(Record&& record) {
+    if (held_) sink_(*std::exchange(held_, std::nullopt));
+    if (NumberCheck::names_a_sum(record.key))
+      held_ = std::move(record);
+    else
+      sink_(std::move(record));
+  }
+
+  void finish(std::optional<TotalRow> choice, const NumberCheck& numbers) {
+    if (held_ && !choice) numbers.refuse_sum(*held_);
+    if (held_ && choice != TotalRow::kSkip) sink_(std::move(*held_));
+  }
+
+ private:
+  const RecordSink& sink_;
+  std::optional<Record> held_;
 };
 
 }  // namespace
@@ -274,15 +304,19 @@ void read_csv(TextInput& text, bool has_tabs, const CsvOptions& options, const R
   CsvLayout layout = layout_of({start, separators, options}, has_tabs && !declared, report);
   if (!layout.header.cells.empty()) {
     layout.header.line += text.line() - 1;
-    warn_of_other_columns(layout, options, report);
+    read_other_titles(layout, options, report);
   }
   const CsvDialect dialect{layout.separator, options.quoting};
   CsvRows rows(text, dialect, layout.header.is_padded);
-  CellWarnings warnings(layout, dialect);
+  CellWarnings warnings(layout);
+  QuotingCheck quoting(dialect);
+  NumberCheck numbers;
+  TotalRowFilter records(sink);
   std::uint64_t titles = 0, headers = 0;
   bool follows_header = false;
   while (auto row = rows.next()) {
     const bool may_be_rule = std::exchange(follows_header, false);
+    if (row->line >= layout.header.line) quoting.look_at(*row);
     if (row->line < layout.header.line) {
       if (row->filled_cells() > 1)
         throw BadInput(row->line, "it stands above the header in line " +
@@ -295,9 +329,14 @@ void read_csv(TextInput& text, bool has_tabs, const CsvOptions& options, const R
                                 ": the rule below the header is left out");
     } else {
       warnings.look_at(*row);
-      sink(record_of(std::move(*row), layout));
+      Record record = record_of(std::move(*row), layout);
+      numbers.look_at(record);
+      records.add(std::move(record));
     }
   }
+  quoting.refuse_if_unclear();
+  if (headers == 0 && options.key_column.empty()) numbers.refuse_text_above_numbers();
+  records.finish(options.total_row, numbers);
   if (titles > 0)
     report.warnings.push_back("rows above the header that are left out: " + std::to_string(titles));
   if (headers > 1)

@@ -32,10 +32,6 @@ char take_copy_escape(std::string_view& rest) {
   return letter == std::string_view::npos ? first : kControls[letter];
 }
 
-bool ends_in_open_escape(std::string_view text) {
-  return (text.size() - (text.find_last_not_of('\\') + 1)) % 2 == 1;
-}
-
 }  // namespace
 
 std::size_t CsvRow::width() const {
@@ -91,8 +87,7 @@ void CsvRows::append_until(char stop, std::string& cell) {
 
 bool CsvRows::append_line_end(std::string& cell) {
   if (!text_.ahead().starts_with('\n')) return false;
-  if (text_.is_at_carriage_return()) row_.lost_carriage_return = true;
-  cell += '\n';
+  cell += text_.written_line_end();
   return takes('\n');
 }
 
@@ -111,13 +106,14 @@ void CsvRows::read_cell() {
 }
 
 void CsvRows::read_quoted(std::string& cell) {
-  row_.has_quoted_cell = true;
+  ++row_.quoted_cells;
   for (cell.clear();;) {
     append_until('"', cell);
     if (append_line_end(cell)) continue;
     if (!takes('"')) refuse_quotes("the closing quote is missing");
     if (!takes('"')) break;
     cell += '"';
+    row_.doubles_a_quote = true;
   }
   std::string rest;
   append_until(dialect_.separator, rest);

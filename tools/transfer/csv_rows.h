@@ -17,10 +17,10 @@ struct CsvRow {
   std::vector<std::string> cells;
   std::uint64_t line = 0;
   bool is_padded = false;  // A cell without quotes begins or ends with a blank.
-  bool has_quoted_cell = false;
+  std::size_t quoted_cells = 0;
+  bool doubles_a_quote = false;
   bool has_backslash = false;
-  bool lost_carriage_return = false;  // of a line end within a cell
-  std::vector<std::size_t> nulls{};   // the cells that COPY has marked as NULL
+  std::vector<std::size_t> nulls{};  // the cells that COPY has marked as NULL
 
   /// Returns the number of cells without the empty ones at the end.
   [[nodiscard]] std::size_t width() const;

@@ -59,7 +59,7 @@ bool has_properties_escape(std::string_view value) {
 std::string_view doubt_about(std::string_view value, bool exported,
                              const std::optional<ShellLine>& shell) {
   if (has_properties_escape(value))
-    return R"(\u, \: and \= are stored as they are written; Java's .properties are not decoded)";
+    return R"(\u, \: and \= are stored as written; for .properties files give --format properties)";
   if (value.ends_with('\\') && !has_text(value, ":\\"))
     return "the backslash at the end is stored, and continues no line; put quotes around the value";
   if (has_further_assignment(value, exported) || has_text(value, "; export ") ||
@@ -79,7 +79,7 @@ std::string advice_on_name(std::string_view name) {
   if (name.starts_with('[') || name.starts_with(';')) return std::string("; ") + kAdviceOnIni;
   if (name.starts_with('!') || name.ends_with(':') || has_text(name, ": ") ||
       name.starts_with("- ") || name.starts_with("---"))
-    return std::string("; YAML and Java's .properties are not read. ") + kAdviceOnYaml;
+    return std::string("; for Java's .properties give --format properties. ") + kAdviceOnYaml;
   if (name.find_first_of(",;|\t") != std::string_view::npos) return "; for CSV give --format csv";
   return typographic_in(name);
 }
@@ -113,18 +113,8 @@ class EnvReader {
   };
 
   bool next_line() {
-    line_.clear();
     line_number_ = text_.line();
-    if (text_.ahead().empty()) return false;
-    for (std::string_view text = text_.ahead(); !text.empty(); text = text_.ahead()) {
-      const std::size_t size = std::min(text.size(), text.find('\n'));
-      line_ += text.substr(0, size);
-      text_.skip(size);
-      if (line_.size() > kEnvValueBytesMax) throw BadInput(line_number_, "it is too long");
-      if (size == text.size()) continue;
-      text_.skip_line_end();
-      break;
-    }
+    if (!text_.take_line(line_, kEnvValueBytesMax)) return false;
     rest_ = line_;
     return true;
   }

@@ -19,8 +19,10 @@ namespace cairn::tools::transfer {
 namespace {
 
 /// In the order of Format.
-constexpr std::array<std::string_view, 8> kFormatNames{"jsonl", "json", "env",  "consul",
-                                                       "etcd",  "dir",  "scan", "csv"};
+constexpr std::array<std::string_view, 9> kFormatNames{"jsonl", "json", "env", "consul",    "etcd",
+                                                       "dir",   "scan", "csv", "properties"};
+/// It has room for the longest value with JSON's longest escapes.
+constexpr std::size_t kBytesWithoutKeyMax = 64u << 20;
 constexpr std::size_t kSampleBytes = 64u << 10;
 
 /// What the first object of a sample shows, up to its end, a mistake or the sample's end.
@@ -135,6 +137,7 @@ Format format_of_lines(std::string_view sample, std::string_view name) {
 
 Format detect_format(TextInput& input, std::string_view name, SourceReport& report) {
   if (name.ends_with(".csv") || name.ends_with(".tsv")) return Format::kCsv;
+  if (name.ends_with(".properties")) return Format::kProperties;
   const bool of_env = name.ends_with(".env");
   const bool of_lines = name.ends_with(".jsonl") || name.ends_with(".ndjson");
   const std::string_view sample = input.ahead(kSampleBytes).substr(0, kSampleBytes);
@@ -175,16 +178,24 @@ Format detect_format(TextInput& input, std::string_view name, SourceReport& repo
   return first.whole && json.peek() == '{' ? Format::kJsonLines : Format::kNestedJson;
 }
 
-void read_properties_as_env(TextInput& text, const RecordSink& sink, SourceReport& report) {
-  const std::string cause =
-      "a .properties file is read as a .env file, without Java's escapes, colons and continued "
-      "lines";
-  try {
-    read_env(text, sink, report);
-  } catch (const BadInput& mistake) {
-    throw BadInput(mistake.what() + (". Note that " + cause));
-  }
-  report.warnings.push_back(cause);
+SourceReport read_stream(const Descriptor& file, const std::string& name,
+                         const SourceOptions& options, const RecordSink& sink) {
+  const std::string shown = name == "-" ? "stdin" : in_quotes(name);
+  std::uint64_t bytes = 0, bytes_at_last_key = 0;
+  TextInput text([&](char* to, std::size_t size) {
+    const std::size_t got = file.read_some(to, size, shown);
+    bytes += got;
+    if (bytes == 0) throw BadInput("it is empty, as after an export that has failed");
+    if (bytes - bytes_at_last_key > kBytesWithoutKeyMax)
+      throw BadInput("it goes on for more than " + format_bytes(kBytesWithoutKeyMax) +
+                     " without a key");
+    return got;
+  });
+  const auto count = [&](Record&& record) {
+    bytes_at_last_key = bytes;
+    sink(std::move(record));
+  };
+  return read_text(text, options.format, name, count, options.csv);
 }
 
 }  // namespace
@@ -204,6 +215,8 @@ SourceReport read_text(TextInput& text, std::optional<Format> format, std::strin
                        const RecordSink& sink, const CsvOptions& csv) {
   SourceReport report;
   report.format = format ? *format : detect_format(text, lower_case(name), report);
+  report.has_lifetimes = report.format == Format::kJsonLines || report.format == Format::kScan ||
+                         report.format == Format::kEtcd;
   switch (report.format) {
     case Format::kJsonLines:
       read_json_lines(text, sink);
@@ -212,7 +225,10 @@ SourceReport read_text(TextInput& text, std::optional<Format> format, std::strin
       read_nested_json(text, sink, report);
       break;
     case Format::kEnv:
-      (name.ends_with(".properties") ? read_properties_as_env : read_env)(text, sink, report);
+      read_env(text, sink, report);
+      break;
+    case Format::kProperties:
+      read_properties(text, sink);
       break;
     case Format::kScan:
       read_scan(text, sink, report);
@@ -249,9 +265,7 @@ SourceReport read_source(const std::string& name, const SourceOptions& options,
     read_tree(name, options.symlinks, sink, report);
     return report;
   }
-  const std::string shown = name == "-" ? "stdin" : in_quotes(name);
-  TextInput text([&](char* to, std::size_t size) { return file.read_some(to, size, shown); });
-  return read_text(text, options.format, name, sink, options.csv);
+  return read_stream(file, name, options, sink);
 }
 
 }  // namespace cairn::tools::transfer

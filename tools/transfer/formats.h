@@ -13,7 +13,17 @@
 
 namespace cairn::tools::transfer {
 
-enum class Format { kJsonLines, kNestedJson, kEnv, kConsul, kEtcd, kTree, kScan, kCsv };
+enum class Format {
+  kJsonLines,
+  kNestedJson,
+  kEnv,
+  kConsul,
+  kEtcd,
+  kTree,
+  kScan,
+  kCsv,
+  kProperties
+};
 enum class Symlinks { kRefuse, kSkip, kFollow };
 
 /// Reads the names of --format.
@@ -24,7 +34,8 @@ enum class Symlinks { kRefuse, kSkip, kFollow };
 struct SourceReport {
   Format format = Format::kJsonLines;
   std::vector<std::string> warnings;
-  bool incomplete = false;  // The source says that it lacks some keys.
+  bool incomplete = false;     // The source says that it lacks some keys.
+  bool has_lifetimes = false;  // It can state a ttl or a lease, so a key without one is permanent.
 };
 
 /// How a table keeps a separator or a line end within a cell.
@@ -34,10 +45,14 @@ enum class Quoting {
   kCopy,  // the backslashes of PostgreSQL's COPY
 };
 
+/// What becomes of a last row with a key such as "Total".
+enum class TotalRow { kSkip, kKeep };
+
 struct CsvOptions {
-  std::optional<Quoting> quoting{};  // none: kCsv, with a warning where another would differ
+  std::optional<Quoting> quoting{};  // none: kCsv, unless another fits as well and differs
   /// A title in the header, or a number from 1 for a table without a header. Empty: the usual.
   std::string key_column{}, value_column{};
+  std::optional<TotalRow> total_row{};  // none: it is refused if it is the sum of the others
 };
 
 struct SourceOptions {
@@ -74,6 +89,7 @@ void read_csv(TextInput& text, bool has_tabs, const CsvOptions& options, const R
 /// Reads the output of `kvctl scan --output json`, or of GET /v1/kv.
 void read_scan(TextInput& text, const RecordSink& sink, SourceReport& report);
 void read_env(TextInput& text, const RecordSink& sink, SourceReport& report);
+void read_properties(TextInput& text, const RecordSink& sink);
 void read_consul(TextInput& text, const RecordSink& sink, SourceReport& report);
 /// It takes a dump, or its `kvs` as a list or as lines. With `may_lack_values` it also takes one in
 /// which no key has a value.

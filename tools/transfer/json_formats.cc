@@ -1,7 +1,5 @@
 // The formats that are JSON: an export, a nested document, and the dumps of Consul and etcd.
 #include <algorithm>
-#include <cmath>
-#include <cstdlib>
 #include <initializer_list>
 #include <utility>
 
@@ -29,20 +27,11 @@ std::string base64_member(JsonInput& json, const std::string& name) {
   return std::move(*bytes);
 }
 
-constexpr const char* kTtlOfKey =
-    "\"ttl\" must be seconds above 0 and up to 30 days; a permanent key has none";
-
-/// Reads seconds, or a string such as "10m". The ttl of a leased key is what its lease had left.
+/// The ttl of a leased key is what its lease had left.
 std::uint64_t ttl_member(JsonInput& json) {
-  const std::string text = json.any_value();
-  char* end = nullptr;
-  double milliseconds = std::strtod(text.c_str(), &end) * 1000;
-  if (end != text.c_str() + text.size())
-    milliseconds =
-        static_cast<double>(parse_duration(text).value_or(std::chrono::seconds()).count());
-  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kLeaseMillisecondsMax)))
-    json.fail(kTtlOfKey);
-  return static_cast<std::uint64_t>(std::max(std::llround(milliseconds), 1LL));
+  const std::optional<std::uint64_t> milliseconds = parse_ttl(json.any_value());
+  if (!milliseconds) json.fail(kTtlOfKey);
+  return *milliseconds;
 }
 
 std::uint64_t lease_member(JsonInput& json) {
@@ -124,6 +113,7 @@ void read_export_members(JsonInput& json, RecordMembers& members,
 }
 
 void read_list_of_pairs(JsonInput& json, const RecordSink& sink, SourceReport& report) {
+  report.has_lifetimes = true;
   bool all_are_base64 = true, any_is_padded = false;
   json.array([&] {
     RecordMembers members(json);

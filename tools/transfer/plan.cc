@@ -88,7 +88,8 @@ class Planner {
         source_(source),
         options_(options),
         quotas_(session),
-        ttls_unknown_until_(session.ttls_unknown_until()) {}
+        ttls_unknown_until_(session.ttls_unknown_until()),
+        keeps_unknown_ttls_(ttls_unknown_until_ != 0 && session.keeps_ttls()) {}
 
   Plan run() {
     const bool sees_all = options_.prune ? compare_whole_prefix() : compare_named_keys();
@@ -158,6 +159,7 @@ class Planner {
   }
 
   [[nodiscard]] bool is_unchanged(const Record& record, const StoredItem& now) const {
+    if (options_.keeps_lifetimes) return record.value == now.value;
     if (record.value != now.value || record.lease != now.lease) return false;
     // A key that is still on its lease stays with its owner. A ttl begins again, and one that the
     // cluster does not show must go.
@@ -199,9 +201,14 @@ class Planner {
                                   static_cast<std::int64_t>(exists ? now->bytes() : 0);
       quotas_.add(record.key, exists ? 0 : 1, growth);
       change.grows = growth > 0;
-      if (exists) change.removes = removal(record, *now);
+      if (exists && !options_.keeps_lifetimes) change.removes = removal(record, *now);
       if (change.removes == Removal::kLease && ++off_lease_ == 1) first_off_lease_ = record.key;
       if (record.lease != 0 && !moves_leases()) ++turned_into_ttls_;
+    }
+    if (exists && options_.keeps_lifetimes) {
+      record.lease = now->lease;
+      change.keeps_lifetime = now->lease != 0 || now->ttl_ms != 0 ||
+                              (keeps_unknown_ttls_ && now->revision <= ttls_unknown_until_);
     }
     change.record = std::move(record);
     plan_.add(change);
@@ -226,6 +233,7 @@ class Planner {
   const PlanOptions& options_;
   QuotaForecast quotas_;
   std::uint64_t ttls_unknown_until_;
+  bool keeps_unknown_ttls_;
   Plan plan_;
   std::uint64_t compared_bytes_ = 0;
   std::uint64_t turned_into_ttls_ = 0;
@@ -248,6 +256,7 @@ void Plan::add(const Change& change) {
   changes_.append_record(change.record);
   changes_.append_sized(change.before);
   changes_.append_number(static_cast<std::uint64_t>(change.removes));
+  changes_.append_number(change.keeps_lifetime ? 1 : 0);
 }
 
 Change Plan::read_change(SpoolReader& reader) const {
@@ -257,6 +266,7 @@ Change Plan::read_change(SpoolReader& reader) const {
   change.record.value = reader.sized();
   change.before = reader.sized();
   change.removes = static_cast<Removal>(reader.number());
+  change.keeps_lifetime = reader.number() != 0;
   if (lease_of_ && change.record.lease != 0) change.record.lease = lease_of_(change.record);
   return change;
 }

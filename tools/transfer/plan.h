@@ -26,12 +26,14 @@ struct Change {
   Record record;       // without a value if the key is only in the cluster
   std::string before;  // the present value, if PlanOptions::keep_old_values asks for it
   Removal removes = Removal::kNothing;
+  bool keeps_lifetime = false;  // The record has the key's present lease, or else its ttl stays.
 };
 
 struct PlanOptions {
   bool prune = false;  // delete the keys below StagingOptions::within that the source lacks
   bool keep_old_values = false;
-  bool from_folder = false;  // A prune then keeps the keys that no folder can give.
+  bool from_folder = false;      // A prune then keeps the keys that no folder can give.
+  bool keeps_lifetimes = false;  // The source cannot state any.
 };
 
 class Plan {

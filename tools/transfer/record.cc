@@ -1,10 +1,26 @@
 #include "tools/transfer/record.h"
 
+#include <algorithm>
+#include <cmath>
+#include <cstdlib>
+
 #include "http/text/hex.h"
 #include "http/text/json_text.h"
 #include "tools/lib/text/text_table.h"
+#include "tools/lib/text/units.h"
 
 namespace cairn::tools::transfer {
+
+std::optional<std::uint64_t> parse_ttl(const std::string& text) {
+  char* end = nullptr;
+  double milliseconds = std::strtod(text.c_str(), &end) * 1000;
+  if (end != text.c_str() + text.size())
+    milliseconds =
+        static_cast<double>(parse_duration(text).value_or(std::chrono::seconds()).count());
+  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kLeaseMillisecondsMax)))
+    return std::nullopt;
+  return static_cast<std::uint64_t>(std::max(std::llround(milliseconds), 1LL));
+}
 
 std::string in_quotes(std::string_view name) {
   constexpr std::size_t kShownMax = 120;

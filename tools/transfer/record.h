@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,11 @@ struct Record {
 };
 
 using RecordSink = std::function<void(Record&&)>;
+
+/// Reads seconds, or a duration such as "10m", into milliseconds. It takes what a lease can have.
+[[nodiscard]] std::optional<std::uint64_t> parse_ttl(const std::string& text);
+inline constexpr const char* kTtlOfKey =
+    "\"ttl\" must be seconds above 0 and up to 30 days; a permanent key has none";
 
 /// Returns the line and the key, for a message. No message shows a value.
 [[nodiscard]] std::string place_of(const Record& record);

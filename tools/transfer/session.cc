@@ -69,6 +69,10 @@ bool Session::spans_partitions() {
   return json_number(get("/v1/node"), "feature_level") >= 5;
 }
 
+bool Session::keeps_ttls() {
+  return json_number(get("/v1/node"), "feature_level") >= 11;
+}
+
 std::uint64_t Session::ttls_unknown_until() {
   if (json_number(get("/v1/node"), "feature_level") < 5) return UINT64_MAX;
   return json_number(get("/v1/history"), "ttls_unknown_until");

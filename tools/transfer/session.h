@@ -52,6 +52,8 @@ class Session {
   [[nodiscard]] std::uint32_t partitions() { return partition_map().size(); }
   /// Says whether a transaction or a list is one moment across partitions: from feature level 5 on.
   [[nodiscard]] bool spans_partitions();
+  /// Says whether a put can keep its key's ttl: from feature level 11 on.
+  [[nodiscard]] bool keeps_ttls();
   /// Items up to this revision were put below feature level 5, and show no ttl if they have one.
   [[nodiscard]] std::uint64_t ttls_unknown_until();
   [[nodiscard]] const SessionOptions& options() const { return options_; }

@@ -15,15 +15,33 @@ TextInput TextInput::of(std::string_view bytes) {
   });
 }
 
-bool TextInput::is_at_carriage_return() const {
-  return std::ranges::binary_search(carriage_returns_, erased_ + at_);
+std::string_view TextInput::written_line_end() {
+  (void)ahead(2);  // The line feed may come with the next piece.
+  const auto found = std::ranges::lower_bound(carriage_returns_, 2 * (erased_ + at_));
+  if (found == carriage_returns_.end() || *found / 2 != erased_ + at_) return "\n";
+  return *found % 2 == 0 ? "\r" : "\r\n";
+}
+
+bool TextInput::take_line(std::string& line, std::size_t most) {
+  line.clear();
+  if (ahead().empty()) return false;
+  for (std::string_view text = ahead(); !text.empty(); text = ahead()) {
+    const std::size_t size = std::min(text.size(), text.find('\n'));
+    line += text.substr(0, size);
+    skip(size);
+    if (line.size() > most) throw BadInput(line_, "it is too long");
+    if (size == text.size()) continue;
+    skip_line_end();
+    break;
+  }
+  return true;
 }
 
 void TextInput::fill() {
   constexpr std::size_t kPieceBytes = 16u << 10, kSignatureBytes = 20;
   erased_ += at_;
   text_.erase(0, std::exchange(at_, 0));
-  while (!carriage_returns_.empty() && carriage_returns_.front() < erased_)
+  while (!carriage_returns_.empty() && carriage_returns_.front() / 2 < erased_)
     carriage_returns_.pop_front();
   const std::size_t kept = undecoded_.size();
   undecoded_.resize(kept + kPieceBytes);
@@ -96,11 +114,14 @@ std::string TextInput::take_utf16() {
 
 void TextInput::append_with_plain_line_ends(std::string_view text) {
   while (!text.empty()) {
-    if (std::exchange(after_carriage_return_, false) && text[0] == '\n') text.remove_prefix(1);
+    if (std::exchange(after_carriage_return_, false) && text[0] == '\n') {
+      text.remove_prefix(1);
+      if (!carriage_returns_.empty()) ++carriage_returns_.back();
+    }
     const std::size_t carriage_return = text.find('\r');
     text_ += text.substr(0, carriage_return);
     if (carriage_return == std::string_view::npos) return;
-    carriage_returns_.push_back(erased_ + text_.size());
+    carriage_returns_.push_back(2 * (erased_ + text_.size()));
     text_ += '\n';
     after_carriage_return_ = true;
     text.remove_prefix(carriage_return + 1);

@@ -13,6 +13,11 @@ namespace cairn::tools::transfer {
 
 inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
+/// Says whether the text ends with a backslash that no other one escapes.
+[[nodiscard]] inline bool ends_in_open_escape(std::string_view text) {
+  return (text.size() - (text.find_last_not_of('\\') + 1)) % 2 == 1;
+}
+
 /// Yields UTF-8 with "\n" at its line ends and without a byte order mark. It reads UTF-8, and
 /// UTF-16 that shows itself by its mark or by ASCII at its beginning. What is neither comes out as
 /// bytes that are not UTF-8, so that the parser can name their line.
@@ -37,8 +42,11 @@ class TextInput {
     ++at_;
     ++line_;
   }
-  /// Says whether the line end that comes next had a carriage return in the source.
-  [[nodiscard]] bool is_at_carriage_return() const;
+  /// Returns the line end that comes next as the source has it.
+  [[nodiscard]] std::string_view written_line_end();
+  /// Moves over a line, and returns false if the text has ended. It throws BadInput if the line
+  /// has more than `most` bytes.
+  bool take_line(std::string& line, std::size_t most);
   [[nodiscard]] std::uint64_t line() const { return line_; }
 
  private:
@@ -54,8 +62,9 @@ class TextInput {
   std::string undecoded_;
   std::string text_;
   std::size_t at_ = 0;
-  std::uint64_t erased_ = 0;                    // bytes that came before text_
-  std::deque<std::uint64_t> carriage_returns_;  // where in the whole text such line ends are
+  std::uint64_t erased_ = 0;  // bytes that came before text_
+  /// Twice the place of each in the whole text, plus one if a line feed has followed it.
+  std::deque<std::uint64_t> carriage_returns_;
   std::uint64_t line_ = 1;
   bool after_carriage_return_ = false;
   bool ended_ = false;

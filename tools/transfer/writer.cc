@@ -59,6 +59,7 @@ std::uint64_t send_transaction(Session& session, std::span<const Change> changes
     // A lease that does not move along has been turned into a ttl.
     if (!deletes && change.record.ttl_ms == 0 && change.record.lease != 0)
       body += R"(,"lease":")" + std::to_string(change.record.lease) + '"';
+    if (change.keeps_lifetime && change.record.lease == 0) body += R"(,"keep_ttl":true)";
     body += "},";
   }
   body.back() = ']';
@@ -101,7 +102,7 @@ void write_in_halves(Session& session, std::span<const Change> changes, const Si
 
 /// The changes that a node's limits or the user's rights are most likely to refuse.
 struct Extremes {
-  std::optional<Change> first, last, longest_key, longest_value, with_ttl;
+  std::optional<Change> first, last, longest_key, longest_value, with_ttl, kept_ttl, kept_lease;
 
   explicit Extremes(const Plan& plan) {
     plan.for_each([this](Change&& change) {
@@ -112,12 +113,14 @@ struct Extremes {
       if (!longest_value || record.value.size() > longest_value->record.value.size())
         longest_value = change;
       if (!with_ttl && record.ttl_ms != 0) with_ttl = change;
+      if (change.keeps_lifetime) (record.lease == 0 ? kept_ttl : kept_lease) = change;
       last = std::move(change);
     });
   }
 
   void try_without_writing(Session& session) const {
-    for (const auto* change : {&longest_value, &longest_key, &first, &last, &with_ttl})
+    for (const auto* change :
+         {&longest_value, &longest_key, &first, &last, &with_ttl, &kept_ttl, &kept_lease})
       if (*change) send_transaction(session, {&**change, 1}, "else");
   }
 };

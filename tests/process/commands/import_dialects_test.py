@@ -6,7 +6,7 @@ import shlex
 import subprocess
 import unittest
 
-from commands.transfer_test import Transfer, encoded, lines, numbered
+from commands.transfer_test import Transfer, encoded, lines
 
 
 class Reading(Transfer):
@@ -69,7 +69,7 @@ class EnvFiles(Reading):
     def test_what_is_unclear_is_refused(self):
         for given in ('A="say "hi""', "A='it''s'", 'A="{"a":1}"', "A='x' y"):
             self.refused(given, saying="line 1: the value goes on behind its closing quote")
-        self.refused("A=1\nport: 80\n", saying="line 2: expected NAME=VALUE; YAML and Java's")
+        self.refused("A=1\nport: 80\n", saying="line 2: expected NAME=VALUE; for Java's")
 
     def test_the_content_of_a_file_named_env_decides(self):
         for given, expected in (('{"a": {"b": 1}}', {"a/b": "1"}), ("[a]=1", {"[a]": "1"}),
@@ -77,12 +77,18 @@ class EnvFiles(Reading):
             (self.folder / "f.env").write_text(given)
             self.assertEqual(self.read("", "f.env"), expected)
 
-    def test_a_properties_file_is_named(self):
-        (self.folder / "app.properties").write_text("a.b=1\n")
-        self.assertEqual(self.read("", "app.properties"), {"a.b": "1"})
-        self.assertIn("warning: a .properties file is read as a .env file", self.said)
-        (self.folder / "app.properties").write_text("list=a,\\\n  b\n")
-        self.refused("", "app.properties", saying="a .properties file is read as a .env file")
+    def test_a_properties_file_is_read_as_java_reads_it(self):
+        given = ('! note \\\nurl=http\\://db\n# note\n\n  a\\ b\\=c : caf\\u00e9 \\ud83d\\ude00\r\n'
+                 'list = a,\\\n   #b\\n\ndir=C\\:\\\\\nquoted="x" # kept\nempty=')
+        expected = {"url": "http://db", "a b=c": "café 😀", "list": "a,#b\n", "dir": "C:\\",
+                    "quoted": '"x" # kept', "empty": ""}
+        (self.folder / "app.properties").write_bytes(given.encode())
+        self.assertEqual(self.read("", "app.properties"), expected)
+        self.assertEqual(self.read(given, "--format", "properties"), expected)
+        for wrong, saying in (("a=1\n[db]\n", "line 2: expected NAME=VALUE"),
+                              ("a=C:\\users", "escape is incomplete"),
+                              ("a=\\udc00", "half of a surrogate"), (b"a=caf\xe9", "not UTF-8")):
+            self.refused(wrong, "--format", "properties", saying=saying)
 
 
 class JsonFiles(Reading):
@@ -211,16 +217,15 @@ class Tables(Reading):
             with self.subTest(given=given):
                 self.refused("", self.saved(given), saying=saying)
 
-    def test_the_exports_of_databases_keep_their_bytes_or_get_a_warning(self):
+    def test_the_exports_of_databases_keep_their_bytes_or_are_refused(self):
         expected = {"motto": '"Be brief', "port": "8080", "screen": '27"', "title": '"Shop"'}
         for separator in "\t|":
             given = "".join(f"{key}{separator}{value}\n"
                             for key, value in ({"key": "value"} | expected).items())
             self.assertEqual(self.read(given, "--quoting", "none"), expected)
             self.assertNotIn("warning", self.said)
-            self.read(given)
-            self.assertRegex(self.said, r"warning: line 2: the quotes .*--quoting none.*rows: 2")
-            self.read(given, "--quoting", "csv")
+            self.refused(given, saying="line 2: it is unclear whether the quotes belong")
+            self.assertEqual(self.read(given, "--quoting", "csv")["title"], "Shop")
             self.assertNotIn("warning", self.said)
         self.refused('key\tvalue\na\t"1\n', saying="give --quoting none")
 
@@ -228,11 +233,52 @@ class Tables(Reading):
         self.assertEqual(self.read(copied, "--quoting", "copy"),
                          {"pem": "one\ntwo\tAB", "dir": "C:\\", "q": '"a,b\tc', "none": ""})
         self.assertIn("line 4: NULL is stored as an empty value", self.said)
-        self.assertEqual(self.read("key\tvalue\na\t1\nb\tx\\ny\n"), {"a": "1", "b": "x\\ny"})
-        self.assertRegex(self.said, "warning: line 3: a backslash .*--quoting copy")
+        self.refused("key\tvalue\na\t1\nb\tx\\ny\n", saying="line 3: it is unclear")
         self.refused("a\tb\\", "--quoting", "copy", saying="ends behind a backslash")
-        self.read('key,value\r\na,"C:\\x\n"\r\nb,"1\r\n2"\r\n')
-        self.assertRegex(self.said, r"\Awarning: line 4: [^\n]* carriage return\nread")
+
+    def test_a_table_of_tabs_that_shows_its_dialect_needs_no_flag(self):
+        for given, expected in (('"key"\t"value"\na\t"1"', {"a": "1"}),
+                                ('key\tvalue\na\t"1,5"\nb\t"7"""', {"a": "1,5", "b": '7"'}),
+                                ('key\tvalue\na\t"1\n2"', {"a": "1\n2"}),
+                                ("key\tvalue\na\tC:\\temp\\Work", {"a": "C:\\temp\\Work"})):
+            self.assertEqual(self.read(given), expected)
+
+    def test_line_ends_within_a_cell_are_kept(self):
+        # Some of so many line ends are cut in two where the input is read in pieces.
+        expected = {"a": "1\r\n2\n3\r4\r", "b": "x\r\n" * 20_000}
+        for end in ("\n", "\r\n"):
+            rows = ["key,value", *(f'{key},"{value}"' for key, value in expected.items())]
+            self.assertTrue(self.read(end.join(rows)) == expected)
+
+    def test_titles_above_numbers_are_no_key(self):
+        numbers = ("--key-column", "1", "--value-column", "2")
+        for given in ("Fruit,Amount\napples,3\npears,4\n", "Fruit;Price\napples;1.234,50 €\n",
+                      "Id,Name\n1,Ann\n2,Bob\n"):
+            self.refused("", self.saved(given), saying="line 1: it has text above numbers")
+        self.assertEqual(self.read("", "t.csv", "--key-column", "id", "--value-column", "name"),
+                         {"1": "Ann", "2": "Bob"})
+        self.assertEqual(len(self.read("", "t.csv", *numbers)), 3)
+        self.refused("Stock,\nFruit,Amount\napples,3\n", "--format", "csv", saying="line 2: it has")
+        for given in ("host,db\nport,80\nuser,ann\n", "a,1\nb,2\n", "a,db\nb,10.0.0.1\n"):
+            self.assertEqual(len(self.read("", self.saved(given))), given.count("\n"))
+
+    def test_a_last_row_of_sums_is_a_choice(self):
+        for given in ("key;value\na;1.000,10\nb;0,20\n;\nGrand Total:;1.000,30\n",
+                      'key,value\na,"$1,000"\nSubtotal,"$1,000"\nb,$2\nSUM,"$1,002"\n',
+                      "key,value,count\na,x,3\nTotal,,3\n", "key,value\na,3\nb,4\nTotal,7\n"):
+            self.refused(given, saying="the sum of the rows above. Give --total-row skip")
+        self.assertEqual(self.read(given, "--total-row", "skip"), {"a": "3", "b": "4"})
+        self.assertEqual(self.read(given, "--total-row", "keep")["Total"], "7")
+        self.assertEqual(self.read("key,value\nfree,3\nused,4\ntotal,100\n")["total"], "100")
+        self.assertEqual(len(self.read("key,value\na,3\ntotal,3\nb,4\n", "--total-row", "skip")), 3)
+
+    def test_a_column_named_ttl_gives_the_lifetimes(self):
+        self.put("ttl/c", b"3", "?ttl=600")
+        self.load("key,value,TTL\na,1,3600\nb,2,10m\nc,3,\n", "--prefix", "ttl/")
+        self.assertEqual([round(item.get("ttl", 0) / 600) for item in self.items("ttl/").values()],
+                         [6, 1, 0])
+        for ttl in ("soon", "-1", "31d", "3.600"):
+            self.refused(f"key,value,ttl\na,1,{ttl}\n", saying="line 2: ")
 
     def test_columns_can_be_chosen(self):
         given = "Code;Country name;code;Value\nDE;Germany;49;x\nFR;France;33;y\n"
@@ -285,17 +331,19 @@ class Tables(Reading):
 
 
 class Folders(Reading):
-    def test_a_key_that_loses_its_lease_gets_a_warning(self):
+    def test_a_source_without_lifetimes_leaves_keys_on_their_lease(self):
         lease = self.lease()
         for name in ("same", "changed"):
             self.put(f"svc/{name}", b"up", f"?lease={lease}")
-        self.load(self.kvctl("export", "svc/"))
-        self.assertNotIn("warning", self.said)
         self.kvctl("watch", "svc/", "--to-dir", "copy", "--once")
         (self.folder / "copy/changed").write_text("down")
-        for flags in (("--dry-run",), ()):
-            self.assertEqual(self.load("", "copy", "--prefix", "svc/", *flags)["updated"], 2)
-            self.assertRegex(self.said, 'warning: .* off their lease.*: 2, such as "svc/changed"')
+        done = self.load("", "copy", "--prefix", "svc/")
+        self.assertEqual((done["updated"], done["unchanged"]), (1, 1))
+        self.assertEqual(self.texts("svc/"), {"same": "up", "changed": "down"})
+        self.load(lines([("svc/same", "up")]))
+        self.assertRegex(self.said, 'warning: .* off their lease.*: 1, such as "svc/same"')
+        self.kvctl("lease", "revoke", lease)
+        self.assertEqual(self.texts("svc/"), {"same": "up"})
 
     def test_the_list_of_a_synced_folder_within_is_no_key(self):
         self.put("inner/a", b"1")
@@ -305,14 +353,19 @@ class Folders(Reading):
 
 
 class Pruning(Transfer):
-    def test_a_prefix_without_its_slash_gets_a_warning_first(self):
-        self.load(lines([("app/A", "1"), ("app-dev/A", "1"), ("apple", "1")]))
-        self.load("A=2", "--prefix", "app", "--prune", "--dry-run")
-        self.assertRegex(self.said, 'warning: "app" does not end .*: 2, such as "app-dev/A"')
-        self.load("A=2", "--prefix", "app/", "--prune")
-        self.assertNotIn("warning", self.said)
-        self.load(lines(numbered("", 1100)), "--prefix", "app", "--prune")
-        self.assertLess(self.said.index("does not end"), self.said.index("not atomic"))
+    def test_a_prefix_that_is_empty_or_lacks_its_slash_needs_all(self):
+        before = {"app/OLD": "1", "app-dev/A": "1", "billing": "1"}
+        self.load(lines(before.items()))
+        source = lines([("app/A", "2")])
+        self.refused("A=2", "--prefix", "app", "--prune", saying='would delete "app-dev/A"')
+        self.refused(source, "--within", "app", "--prune", saying='would delete "app-dev/A"')
+        self.refused("A=2", "--prefix", "app-dev", "--prune", saying='would create "app-devA"')
+        for flags in (("--within", "", "--prune"), ("--prefix", ""), ("--all",)):
+            self.kvctl("import", *flags, given=source, status=2)
+        self.assertEqual(self.texts(""), before)
+        self.assertEqual(self.load(source, "--within", "app", "--prune", "--all")["deleted"], 2)
+        self.load(source, "--within", "", "--prune", "--all")
+        self.assertEqual(self.texts(""), {"app/A": "2"})
 
 
 if __name__ == "__main__":

@@ -181,6 +181,12 @@ class Formats(Transfer):
             os.write(process.stdin.fileno(), lines(numbered("k", 5000)).encode())
         self.assertEqual(process.wait(60 * PATIENCE), 3)
 
+    def test_a_source_without_a_byte_is_a_failed_export(self):
+        (self.folder / "empty.csv").touch()
+        for words in ((), ("empty.csv",), ("--format", "env")):
+            self.refused("", *words, saying="it is empty")
+        self.assertEqual(self.load("# nothing yet\n")["created"], 0)
+
     def test_a_key_may_come_twice_if_it_is_clear_which_value_counts(self):
         self.assert_reads("A=1\nB=2\nA=1\n", {"A": "1", "B": "2"})
         self.assert_reads("A=1\nB=2\nA=3\n", {"A": "3", "B": "2"}, "--last-wins")
@@ -262,7 +268,8 @@ class OnePartition(Transfer):
         self.put("p/timed", b"1", "?ttl=600")
         self.put("p/service", b"up", f"?lease={self.lease()}")
         self.put("p0", b"neighbour")
-        source, flags = "same=1\nchanged=2\nnew=3\ntimed=1", ("--prefix", "p/", "--prune")
+        source = lines({"same": "1", "changed": "2", "new": "3", "timed": "1"}.items())
+        flags = ("--prefix", "p/", "--prune")
         before = self.texts("p/")
         table = self.kvctl("import", *flags, "--dry-run", given=source)
         self.assertEqual([" ".join(row.split()) for row in table.splitlines()],
@@ -281,7 +288,7 @@ class OnePartition(Transfer):
         self.load("a=1\nb=2", "--prefix", "m/")
         export = self.kvctl("export", "m/")
         self.kvctl("import", "--prune", given=export, status=2)
-        self.refused("", "--prefix", "m/", "--prune", saying="it has no keys")
+        self.refused("\n", "--prefix", "m/", "--prune", saying="it has no keys")
         self.refused(export, "--prefix", "m/", "--prune", saying="Give --within")
         self.refused(export, "--within", "n/", "--prune", saying="is not within")
         self.put("m/c", b"3")
