@@ -247,6 +247,21 @@ class OnePartition(Transfer):
         self.assertEqual(self.load(export)["updated"], 1)  # Only the ttl begins anew.
         self.assertIn("lease", self.items("out/")[b"leased"])
 
+    def test_a_source_without_lifetimes_keeps_each_deadline(self):
+        def left():
+            return {key: item.get("ttl") for key, item in self.items("kept/").items()}
+        for name in ("same", "changed"):
+            self.put(f"kept/{name}", b"1", "?ttl=600")
+        self.put("kept/permanent", b"1")
+        before = left()
+        done = self.load("same=1\nchanged=2\npermanent=2\nnew=2", "--prefix", "kept/")
+        self.assertEqual((done["updated"], done["unchanged"]), (2, 1))
+        after = left()
+        self.assertEqual((after[b"permanent"], after[b"new"]), (None, None))
+        for key in (b"same", b"changed"):
+            self.assertTrue(400 < after[key] <= before[key], after)
+        self.assertEqual(self.texts("kept/")["changed"], "2")
+
     def test_a_long_lease_does_not_become_a_shorter_ttl_unasked(self):
         lease = self.kvctl("lease", "grant", "90d", "--output", "raw").strip()
         self.put("long/k", b"v", f"?lease={lease}")
@@ -324,6 +339,18 @@ class OnePartition(Transfer):
                          sorted((key, value[:4]) for key, value in
                                 (dict(pairs) | {"07": "last"}).items()))
         self.assertEqual(list(self.folder.iterdir()), [])
+
+
+class DuringAnUpgrade(Transfer):
+    flags = ("--feature-level", "10")
+
+    def test_only_a_ttl_that_must_be_kept_waits_and_nothing_is_written(self):
+        self.put("up/k00700", b"old", "?ttl=600")
+        self.put("up/leased", b"old", f"?lease={self.lease()}")
+        source = "".join(f"{key}={value}\n" for key, value in numbered("k", 1500))
+        self.refused(source, "--prefix", "up/", saying="upgrade_pending")
+        self.load("k00700=old\nleased=new", "--prefix", "up/")
+        self.assertEqual(self.texts("up/"), {"k00700": "old", "leased": "new"})
 
 
 class LowerLimits(Transfer):
