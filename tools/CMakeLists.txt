@@ -103,6 +103,7 @@ cairn_library(bench_load
   bench/verdicts/slo.cc
   bench/verdicts/statistics.cc
   bench/steps.cc
+  bench/workloads/survey.cc
   bench/measure/tally.cc
   bench/drivers/txn_http.cc
   bench/workloads/txn_work.cc
@@ -174,8 +175,8 @@ cairn_program(kvctl
     kvctl/folder_keeper.cc kvctl/watch_command.cc kvctl/backup_summary.cc)
 cairn_program(kvbench
   LIBS cairn_heap cairn::bench_load cairn::kv
-  SOURCES bench/kvbench.cc bench/session.cc bench/session_verdict.cc bench/drivers/native_target.cc
-    bench/drivers/store_target.cc)
+  SOURCES bench/kvbench.cc bench/session.cc bench/session_keys.cc bench/session_verdict.cc
+    bench/drivers/native_target.cc bench/drivers/store_target.cc)
 # For tools/bench-peers.
 add_executable(link_relay EXCLUDE_FROM_ALL bench/cluster/link_relay.cc)
 cairn_compile_settings(link_relay)

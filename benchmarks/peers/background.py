@@ -108,7 +108,7 @@ def back_under_load(cluster, leader, behind):
 
     load = subprocess.Popen(
         [loads.KVBENCH, "--endpoints", cluster.endpoints([leader]), "--workload", "put",
-         "--no-load", "--duration", "600s", "--output", "json"],
+         "--no-load", "--overwrite", "--duration", "600s", "--output", "json"],
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         time.sleep(2)

@@ -43,7 +43,8 @@ def constant(port, connections, seconds):
 
 
 def start_kvbench(endpoint, *arguments):
-    return subprocess.Popen([KVBENCH, "--endpoints", endpoint, "--output", "json",
+    """wrk writes the same keys, and a look at them would count towards the servers' work."""
+    return subprocess.Popen([KVBENCH, "--endpoints", endpoint, "--output", "json", "--overwrite",
                              *map(str, arguments)], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                             text=True)
 

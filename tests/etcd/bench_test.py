@@ -56,6 +56,14 @@ class Grpc(unittest.TestCase):
             left = self.node.call("kv/range", key=b64("a"), range_end=b64("z"))["kvs"]
             self.assertEqual([item["key"] for item in left], [b64("b/keep"), b64("c")])
 
+    def test_a_key_of_somebody_else_is_refused(self):
+        self.measure("put", "--ops", 1)
+        self.node.call("kv/put", key=b64("k000000000000049"), value=b64("mine"))
+        for target in ("grpc", "etcd"):
+            ran = run(self.node.url, "--target", target, "--keys", 50, "--ops", 1)
+            self.assertEqual(ran.returncode, 2, ran.stderr)
+        self.assertEqual(self.writes(), 52)
+
     def test_what_cannot_run_is_refused(self):
         self.assertIn("needs --target grpc", run(self.node.url, "--workload", "guarded").stderr)
         nobody = run(f"http://127.0.0.1:{free_ports(1)[0]}", "--target", "grpc")

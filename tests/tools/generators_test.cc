@@ -93,12 +93,12 @@ TEST(Keys, Inserts_EachLaneItsOwn_ReadOnceAcknowledged) {
   Random random(7);
   EXPECT_EQ(chooser.to_insert(), 101u);
   EXPECT_EQ(chooser.to_insert(), 104u);
-  for (int i = 0; i < 1000; ++i) ASSERT_LT(chooser.to_read(random), 100u);
+  for (int i = 0; i < 1000; ++i) ASSERT_LT(chooser.existing(random), 100u);
   chooser.insert_ended(104);  // 101 is still under way: neither may be read
-  for (int i = 0; i < 1000; ++i) ASSERT_LT(chooser.to_read(random), 100u);
+  for (int i = 0; i < 1000; ++i) ASSERT_LT(chooser.existing(random), 100u);
   chooser.insert_ended(101);
   int newest = 0;
-  for (int i = 0; i < 1000; ++i) newest += chooser.to_read(random) == 104 ? 1 : 0;
+  for (int i = 0; i < 1000; ++i) newest += chooser.existing(random) == 104 ? 1 : 0;
   EXPECT_NEAR(newest, 1000 / zeta(100), 50);
   EXPECT_EQ(chooser.next_insert(), 107u);
 }

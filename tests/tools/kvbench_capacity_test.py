@@ -27,8 +27,8 @@ class Bench(DoorTest):
 
     def bench(self, *flags: str, status: int = 0, path: str = "") -> str:
         done = subprocess.run([KVBENCH, "--endpoints", self.door.url + path, "--keys", "20",
-                               "--warmup", "0", *flags], capture_output=True, text=True, env={},
-                              timeout=240)
+                               "--warmup", "0", "--overwrite", *flags], capture_output=True,
+                              text=True, env={}, timeout=240)
         self.said = done.stderr
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stdout

@@ -10,7 +10,8 @@ import unittest
 from fake_door import DoorTest, free_port, run
 
 KVBENCH = sys.argv.pop(1)
-SMALL = ("--keys", "50", "--clients", "4", "--warmup", "0", "--output", "json")
+# The doors' scripts count requests, so no run reads its keys first.
+SMALL = ("--overwrite", "--keys", "50", "--clients", "4", "--warmup", "0", "--output", "json")
 FIELDS = ["workload", "clients", "seconds", "ops", "errors", "errors_by_code", "ops_per_second"]
 
 
@@ -114,7 +115,14 @@ class KvbenchTest(DoorTest):
         self.door.script = ["ok", (500, "internal")]
         status, out, err = self.bench("--ops", "20")
         self.assertEqual((status, out), (1, b""))
-        self.assertIn("error: loading failed: 1 internal", err)
+        self.assertIn("error: loading failed: 1 internal (about internal)", err)
+
+    def test_a_failed_run_passes_on_what_the_server_has_said(self):
+        self.door.script = [(507, "quota_exceeded")] * 2
+        status, out, err = self.bench("--ops", "20", "--no-load")
+        self.assertEqual(status, 1)
+        for form in (err, *json.loads(out)["warnings"][:1]):
+            self.assertIn("2 quota_exceeded (about quota_exceeded)", form)
 
     def test_etcd_gateway(self):
         report = self.report("--ops", "100", "--workload", "mixed", "--target", "etcd")
@@ -151,6 +159,13 @@ class KvbenchTest(DoorTest):
         new = sorted(key for key in self.door.items if key >= b"k000000000000050")
         self.assertTrue(1 < len(new) < 40)
         self.assertEqual(new, [b"k%015d" % (50 + i) for i in range(len(new))])
+
+    def test_each_run_begins_with_the_stated_keys_however_many_were_inserted_before(self):
+        for flags in (["--warmup", "200ms"], ["--runs", "3", "--verify"]):
+            self.door.items.clear()
+            self.report("-p", "insertproportion=1", "-p", "readproportion=0", "-p",
+                        "updateproportion=0", "--ops", "20", *flags)
+            self.assertEqual(len(self.door.items), 50 + 20, flags)
 
     def test_etcd_scan(self):
         report = self.report("--ops", "20", "--workload", "scan", "--target", "etcd",
@@ -266,6 +281,9 @@ class KvbenchTest(DoorTest):
         status, _, err = run(KVBENCH, "-c64", "-d", "10s", "--keys", "5", self.door.url)
         self.assertEqual(status, 2)
         self.assertIn("--clients for -c, --duration for -d, --endpoints before the address", err)
+        self.assertIn("--clients for -threads, --rate for -target",
+                      run(KVBENCH, "-threads", "4", "-target", "200")[2])
+        self.assertIn("--rate", run(KVBENCH, "--target", "200")[2])
         self.assertIn("--endpoints", run(KVBENCH, "localhost:8001")[2])
         self.assertIn("did you mean --watch?", run(KVBENCH, "--wacth", self.door.url)[2])
 

@@ -31,7 +31,7 @@ class Bench(DoorTest):
 
     def command(self, *arguments):
         return [KVBENCH, "--endpoints", self.door.url, "--clients", "2", "--warmup", "0",
-                "--no-load", "--report", str(self.page), *arguments]
+                "--no-load", "--overwrite", "--report", str(self.page), *arguments]
 
     def start(self, *arguments):
         process = self.enterContext(subprocess.Popen(

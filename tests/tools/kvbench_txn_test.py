@@ -64,7 +64,7 @@ class KvbenchTxnTest(unittest.TestCase):
         self.door = TxnDoor(flaw)
         self.addCleanup(self.door.stop)
         status, out, err = run(KVBENCH, "--endpoints", self.door.url, "--keys", "20",
-                               "--warmup", "0", "--output", "json", *arguments)
+                               "--overwrite", "--warmup", "0", "--output", "json", *arguments)
         return status, json.loads(out) if out else err
 
     def checked(self, flaw=None, clients="8"):

@@ -50,7 +50,7 @@ TEST(Keys, Uniform_EveryKeyAboutAsOften) {
   Random random(3);
   KeyChooser chooser(Distribution::kUniform, 10, 10, 1);
   std::vector<int> seen(10);
-  for (int i = 0; i < 100'000; ++i) ++seen[chooser.to_read(random)];
+  for (int i = 0; i < 100'000; ++i) ++seen[chooser.existing(random)];
   for (const int n : seen) EXPECT_NEAR(n, 10'000, 500);
 }
 
@@ -58,17 +58,23 @@ TEST(Keys, Zipf_FewKeys_InRange) {
   Random random(5);
   for (const std::uint64_t keys : {1u, 2u, 3u}) {
     KeyChooser chooser(Distribution::kZipfian, keys, keys, 1);
-    for (int i = 0; i < 1000; ++i) ASSERT_LT(chooser.to_read(random), keys);
+    for (int i = 0; i < 1000; ++i) ASSERT_LT(chooser.existing(random), keys);
   }
 }
 
-TEST(Keys, Latest_PutsGoRound_GetsFollow) {
-  Random random(5);
-  KeyChooser chooser(Distribution::kLatest, 1000, 1000, 1);
-  for (int i = 0; i < 500; ++i) chooser.to_put(random);
-  int near = 0;
-  for (int i = 0; i < 1000; ++i) near += chooser.to_read(random) + 100 > 500 ? 1 : 0;
-  EXPECT_GT(near, 600);
+TEST(Keys, Latest_UpdatesFavourTheKeysThatWereLoadedLast) {
+  Work work;
+  work.keys = 1000;
+  work.distribution = Distribution::kLatest;
+  Lane lane(work, of_operations(3000), 0, 1, kStart, nullptr);
+  int newest = 0;
+  int newest_tenth = 0;
+  for (const Operation& put : take_all(lane)) {
+    newest += put.key == 999 ? 1 : 0;
+    newest_tenth += put.key >= 900 ? 1 : 0;
+  }
+  EXPECT_NEAR(newest, 390, 60);
+  EXPECT_NEAR(newest_tenth, 2050, 100);
 }
 
 TEST(Lane, SameSeed_SameOperations) {

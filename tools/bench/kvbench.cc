@@ -8,8 +8,11 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <exception>
 #include <filesystem>
 #include <fstream>
+#include <mutex>
+#include <new>
 #include <system_error>
 #include <thread>
 
@@ -91,6 +94,45 @@ class Interrupts {
   std::thread thread_;
 };
 
+/// Ends the process with a message if any thread finds no memory, or cannot start another thread.
+class MemoryShortage {
+ public:
+  MemoryShortage() { usual_end = std::set_terminate(end_process); }
+
+  /// Names the nodes whose directory must not be left behind, or null.
+  static void watch(Cluster* cluster) { watched = cluster; }
+
+ private:
+  static bool is_the_cause() {
+    try {
+      if (const std::exception_ptr thrown = std::current_exception())
+        std::rethrow_exception(thrown);
+    } catch (const std::bad_alloc&) {
+      return true;
+    } catch (const std::system_error& error) {
+      return error.code() == std::errc::resource_unavailable_try_again;
+    } catch (...) {
+      return false;
+    }
+    return false;
+  }
+
+  static void end_process() {
+    constexpr std::string_view kText =
+        "error: kvbench is out of memory: lower --value-size, --clients, --pipeline, --threads or "
+        "--keys\n";
+    if (!is_the_cause()) usual_end();
+    static std::mutex first_thread;  // Others wait here for the end.
+    first_thread.lock();
+    [[maybe_unused]] const auto written = ::write(STDERR_FILENO, kText.data(), kText.size());
+    if (Cluster* const cluster = watched) cluster->abandon();
+    ::_exit(kFailed);
+  }
+
+  static inline std::terminate_handler usual_end = nullptr;
+  static inline std::atomic<Cluster*> watched{nullptr};
+};
+
 std::string report_text(const Options& options, const Report& report) {
   switch (options.output) {
     case Output::kTable:
@@ -151,7 +193,9 @@ int measure_and_report(const Options& options, Session& session, const Interrupt
 
 int run_session(const Options& options) {
   Interrupts interrupts;
+  const MemoryShortage shortage;
   Session session(options);
+  MemoryShortage::watch(session.cluster());
   interrupts.watch(session);
   std::optional<Trouble> trouble = session.open();
   int status = kDone;
@@ -162,6 +206,7 @@ int run_session(const Options& options) {
   if (trouble) fail(trouble->status, trouble->text);
   if (trouble && status == kDone) status = trouble->status;
   interrupts.end();  // Its thread uses the session.
+  MemoryShortage::watch(nullptr);
   return interrupts.signal() != 0 ? 128 + interrupts.signal() : status;
 }
 

@@ -3,8 +3,6 @@
 #include <sys/random.h>
 
 #include <algorithm>
-#include <array>
-#include <thread>
 
 #include "kv/command/util/count_text.h"
 #include "tools/bench/drivers/call_driver.h"
@@ -23,8 +21,6 @@ namespace cairn::tools::bench {
 namespace {
 
 constexpr std::chrono::milliseconds kStall{1000};
-constexpr int kCleanupTries = 3;
-constexpr std::chrono::seconds kCleanupPause{1};
 
 std::uint64_t nonce() {
   std::uint64_t value = 0;
@@ -44,12 +40,6 @@ const char* name_of(Distribution distribution) {
       break;
   }
   return "latest";
-}
-
-/// Says whether it writes to the first --keys keys, and not only to those behind them.
-bool overwrites(const Mix& mix) {
-  return std::ranges::any_of(std::array{Kind::kPut, Kind::kModify, Kind::kTxn, Kind::kGuarded},
-                             [&mix](Kind kind) { return mix.share(kind) > 0; });
 }
 
 bool on_loopback(const std::vector<Endpoint>& endpoints) {
@@ -203,78 +193,12 @@ RunResult Session::run_phase(const Phase& phase, const std::string& label) {
   return driver_->run(phase, progress_of(label, options_.work, phase));
 }
 
-void Session::announce_writes() const {
-  if (cluster_ || (!options_.load && !writes())) return;
-  const Work& work = options_.work;
-  std::string keys = "the key " + key_of(work, 0);
-  if (work.keys > 1)
-    keys = "the " + kv::count_text(work.keys, "key") + " from " + key_of(work, 0) + " to " +
-           key_of(work, work.keys - 1);
-  if (work.mix->share(Kind::kInsert) + work.mix->share(Kind::kQueue) > 0)
-    keys += " and those that follow";
-  if (!options_.load && !overwrites(*work.mix) && work.mix->share(Kind::kQueue) == 0)
-    keys = "the keys from " + key_of(work, work.keys) + " on";
-  if (options_.cleanup)
-    return say("kvbench will overwrite " + keys + ", and delete them at the end");
-  say("warning: kvbench will overwrite " + keys + ", and leave what it writes; see " +
-      (work.prefix.empty() ? "--prefix and --cleanup" : "--cleanup"));
-}
-
-std::optional<Trouble> Session::clean_up() {
-  if (!options_.cleanup) return std::nullopt;
-  Phase phase;
-  phase.what = Phase::What::kCleanup;
-  phase.operations = std::max(keys_reached_, next_insert_);
-  if (txns_ && keys_reached_ == options_.work.keys) phase.operations = txns_->key_count();
-  if (!options_.load && !overwrites(*options_.work.mix)) phase.first_key = options_.work.keys;
-  if (phase.operations <= phase.first_key) {
-    say("kvbench has written no keys, so it deletes none");
-    return std::nullopt;
-  }
-  phase.operations -= phase.first_key;
-  std::string why;
-  for (int i = 0; i < kCleanupTries; ++i) {
-    if (i > 0) std::this_thread::sleep_for(kCleanupPause);
-    const RunResult result = run_phase(phase, "cleanup");
-    if (result.lost.empty() && result.tally.errors == 0) {
-      say("kvbench's keys below " + options_.work.prefix + " are deleted");
-      return std::nullopt;
-    }
-    why = result.lost.empty() ? result.tally.errors_by_code.begin()->first : result.lost;
-  }
-  return Trouble{kFailed,
-                 "--cleanup has failed (" + why + "): keys are left below " + options_.work.prefix};
-}
-
-std::optional<Trouble> Session::load() {
-  announce_writes();
-  keys_reached_ = options_.work.keys;
-  if (!options_.load) return std::nullopt;
-  Phase phase;
-  phase.what = Phase::What::kLoad;
-  const RunResult result = run_phase(phase, "load");
-  if (!result.lost.empty()) return Trouble{kUnreachable, result.lost};
-  // The lanes take the keys in turns, so a load that ends early has not come further.
-  const Tally& tally = result.tally;
-  const std::uint64_t waiting = std::min<std::uint64_t>(tally.put_off, tally.applied.slots);
-  keys_reached_ = std::min(keys_reached_, (tally.operations + waiting) * tally.applied.threads);
-  if (tally.put_off > 0)
-    say("load: " + kv::count_text(tally.put_off, "write") +
-        " met an overloaded or unavailable server, and waited");
-  if (result.tally.errors == 0) return std::nullopt;
-  std::string text = "loading failed:";
-  for (const auto& [code, count] : result.tally.errors_by_code) {
-    text += " " + std::to_string(count) + " " + code;
-  }
-  const std::string advice = advice_on_value_size(result.tally, options_.work.value_size);
-  return Trouble{kFailed, advice.empty() ? text : text + "; " + advice};
-}
-
 std::optional<Trouble> Session::warm_up() {
   if (options_.warmup.count() == 0) return std::nullopt;
   Phase phase = options_.phase;
   phase.operations = UINT64_MAX;
   phase.duration = options_.warmup;
+  phase.inserts_become = options_.load ? Kind::kPut : Kind::kGet;
   if (options_.ramp) phase.rate = options_.ramp->from;
   if (options_.capacity) phase.rate = CapacitySearch().next()->rate;
   const RunResult result = run_phase(phase, "warmup");
@@ -301,6 +225,7 @@ ClientUse Session::known_use(const Tally& tally) const {
 
 std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& label, bool chaos,
                                          RunReport& run) {
+  if (auto trouble = remove_inserted()) return trouble;
   Phase with_inserts = phase;
   with_inserts.first_insert = next_insert_;
   if (watcher_) watcher_->begin_run();

@@ -66,7 +66,15 @@ class Session {
   [[nodiscard]] std::optional<Trouble> verify();
   [[nodiscard]] std::optional<Trouble> check_serializable();
   void describe();
+  /// Returns the lowest number of a key that the run may write.
+  [[nodiscard]] std::uint64_t first_written() const;
+  /// Refuses a run that could overwrite or delete what kvbench has not written.
+  [[nodiscard]] std::optional<Trouble> survey_keys();
   void announce_writes() const;
+  /// Deletes the keys from `first` to before `end`. Returns why it could not, or an empty text.
+  [[nodiscard]] std::string remove_keys(std::uint64_t first, std::uint64_t end);
+  /// Deletes what earlier runs and steps have inserted, so that each begins with the same data.
+  [[nodiscard]] std::optional<Trouble> remove_inserted();
   [[nodiscard]] bool writes() const { return options_.work.mix->reads() < 1000; }
   void mark_stalls(RunReport& run) const;
   [[nodiscard]] std::unique_ptr<Driver> make_driver();
@@ -80,7 +88,8 @@ class Session {
   Marks marks_;
   std::unique_ptr<Watcher> watcher_;
   std::uint64_t next_insert_ = 0;
-  std::uint64_t keys_reached_ = 0;  // No key from this number on was loaded.
+  std::uint64_t removed_until_ = 0;  // The inserted keys before this number are deleted again.
+  std::uint64_t keys_reached_ = 0;   // No key from this number on was loaded.
   std::atomic<bool> interrupted_{false};
   std::atomic<Clock::time_point> interrupted_at_{};
   Report report_;

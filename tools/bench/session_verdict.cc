@@ -54,7 +54,10 @@ void Session::judge_clauses() {
 }
 
 std::optional<Trouble> Session::verify() {
-  const auto keys = audit_->written_keys();
+  auto keys = audit_->written_keys();
+  std::erase_if(keys, [this](std::uint64_t key) {
+    return key >= options_.work.keys && key < removed_until_;
+  });
   say("verifying " + std::to_string(keys.size()) + " written keys");
   VerifyResult verdict;
   verdict.keys = keys.size();
@@ -117,7 +120,7 @@ std::optional<std::string> Session::complaint() const {
   const Tally& shown = report_.shown().tally;
   if (shown.of(Kind::kPut).count() < report_.fill_keys && report_.cut_short.empty())
     return "the fill has stopped, because no write is acknowledged any more" +
-           (shown.errors > 0 ? ": " + shown.errors_text() : "");
+           (shown.errors > 0 ? ": " + shown.causes_text() : "");
   if (!options_.slo.empty() || options_.has_steps()) {
     std::string failed;
     for (const ClauseVerdict& verdict : report_.slo) {
@@ -129,14 +132,12 @@ std::optional<std::string> Session::complaint() const {
     if (!report_.ramp.empty() && !report_.knee) return "the first step of the ramp has failed";
     return std::nullopt;
   }
-  std::uint64_t errors = 0;
-  std::uint64_t not_sent = 0;
-  for (const RunReport& run : report_.runs) {
-    errors += run.tally.errors;
-    not_sent += run.tally.not_sent;
-  }
-  if (errors > 0) return kv::count_text(errors, "operation") + " failed";
-  if (not_sent > 0) return std::to_string(not_sent) + " operations were never sent: lower --rate";
+  Tally all;
+  for (const RunReport& run : report_.runs) all.merge(run.tally);
+  if (all.errors > 0)
+    return kv::count_text(all.errors, "operation") + " failed: " + all.causes_text();
+  if (all.not_sent > 0)
+    return std::to_string(all.not_sent) + " operations were never sent: lower --rate";
   return std::nullopt;
 }
 

@@ -173,6 +173,40 @@ class BenchTest(unittest.TestCase):
             self.assertEqual(process.wait(20 * PATIENCE), 128 + signal.SIGINT)
             self.assertEqual(items(), dict.fromkeys(theirs, "mine"))
 
+    def test_every_interface_refuses_keys_of_others_and_takes_its_own(self):
+        native = f"127.0.0.1:{free_ports(1)[0]}"
+        with Cluster(1, ["--client", native]) as cluster:
+            node, = cluster.nodes
+            node.write("b/k00000000000001", "shorter than its names")
+            for target, workload, key in (
+                    (f"http://{node.host}:{node.http_port}", "put", "b/k000000000000019"),
+                    (f"cairn://{native}", "txn", "b/tx/k000000000019")):
+                command = [KVBENCH, "--endpoints", target, "--prefix", "b/", "--keys", "20",
+                           "--ops", "20", "--clients", "2", "--warmup", "0", "--workload", workload]
+                for _ in range(2):
+                    self.bench(*command[1:])
+                node.write(key, "mine")
+                done = subprocess.run([*command, "--cleanup"], capture_output=True, text=True,
+                                      timeout=60 * PATIENCE)
+                self.assertEqual(done.returncode, 2, done.stderr)
+                self.assertEqual(node.get(key).json()["value"], "mine")
+
+    def test_a_lost_native_server_ends_the_run_and_is_named(self):
+        native = f"127.0.0.1:{free_ports(1)[0]}"
+        with Cluster(1, ["--client", native]) as cluster:
+            process = self.enterContext(subprocess.Popen(
+                [KVBENCH, "--endpoints", f"cairn://{native}", "--keys", "10", "--clients", "2",
+                 "--workload", "mixed", "--rate", "100", "--duration", "10m", "--warmup", "0",
+                 "--timeout", f"{500 * PATIENCE:.0f}ms", "--output", "json"],
+                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+            self.addCleanup(process.kill)
+            self.assertTrue(any(line.startswith("run ") for line in process.stderr))
+            cluster.nodes[0].kill()
+            report = json.loads(process.communicate(timeout=10 * PATIENCE)[0])
+        self.assertEqual((process.returncode, report["cut_short"]), (3, True))
+        self.assertIn(f"cairn://{native}: the connection is lost", report["failure"])
+        self.assertNotIn("no_leader", report["errors_by_code"])
+
     def test_without_a_load_it_cleans_up_only_what_it_inserts(self):
         with Cluster(1) as cluster:
             node, = cluster.nodes

@@ -10,6 +10,7 @@ constexpr std::chrono::seconds kProgressEvery{1};
 // How soon a station is filled again whose target refused all that was tried.
 constexpr std::chrono::milliseconds kRefill{10};
 constexpr std::chrono::microseconds kFullStation{200};
+constexpr std::chrono::milliseconds kLookEvery{50};
 
 }  // namespace
 
@@ -32,16 +33,47 @@ CallDriver::~CallDriver() = default;
 
 std::string CallDriver::open(const Concurrency& concurrency) {
   concurrency_ = concurrency;
-  return std::exchange(is_open_, true) ? "" : target_->open();
+  if (is_open_) return "";
+  std::string error = target_->open();
+  is_open_ = error.empty();
+  return error;
+}
+
+std::string CallDriver::end_if_lost(const Stations& stations) {
+  const auto now = Clock::now();
+  if (now < next_look_) return "";
+  next_look_ = now + kLookEvery;
+  std::string why = target_->why_cut_off();
+  if (why.empty()) {
+    is_cut_off_ = false;
+  } else if (!is_cut_off_) {
+    // A client without calls has no reason to connect.
+    cut_off_since_ = now;
+    is_cut_off_ = std::ranges::any_of(stations, [](const auto& station) {
+      const std::lock_guard lock(station->mutex);
+      return station->in_flight > 0;
+    });
+  }
+  if (!is_cut_off_ || now < cut_off_since_ + work_.timeout) return "";
+  is_open_ = false;
+  for (const auto& station : stations) {
+    const std::lock_guard lock(station->mutex);
+    station->lane->abandon();
+  }
+  target_->hang_up();
+  return why;
 }
 
 RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
+  RunResult result{.tally = {}, .lost = open(concurrency_)};
+  if (!result.lost.empty()) return result;
+  is_cut_off_ = false;
   const auto start = Clock::now();
   const std::size_t count = std::min(target_->doors(), concurrency_.slots());
   std::size_t connections = 0;
   const WriteTimes writes;
   // A late callback may look once more after run() has returned: it shares the station.
-  std::vector<std::shared_ptr<Station>> stations;
+  Stations stations;
   for (std::size_t i = 0; i < count; ++i) {
     const std::size_t slots = share(concurrency_.slots(), i, count);
     stations.push_back(std::make_shared<Station>(
@@ -74,9 +106,9 @@ RunResult CallDriver::run(const Phase& phase, const Progress& progress) {
       progress(advance);
       connections = std::max(connections, target_->connections());
     }
+    if (result.lost.empty()) result.lost = end_if_lost(stations);
     for (auto& station : stations) pump(station);
   }
-  RunResult result;
   result.tally.applied = {concurrency_.clients,
                           concurrency_.slots(),
                           std::max(connections, target_->connections()),
@@ -125,6 +157,9 @@ void CallDriver::issue(const std::shared_ptr<Station>& station, const Operation&
 
 void CallDriver::ended(const std::shared_ptr<Station>& station, const Operation& operation,
                        const Outcome& outcome) {
+  // The client calls it so if it reaches no node, or if it is stopped for that.
+  if (is_cut_off_ && (outcome.code == "no_leader" || outcome.code == "shutting_down"))
+    return ended(station, operation, {Outcome::Result::kError, "connection_lost", outcome.undone});
   const auto now = Clock::now();
   std::optional<Operation> second;
   {

@@ -1,8 +1,12 @@
 // Load on what is called and answers by callback.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
+#include <memory>
 #include <mutex>
+#include <string>
+#include <vector>
 
 #include "tools/bench/drivers/driver.h"
 
@@ -22,6 +26,10 @@ class CallDriver final : public Driver {
   // those that are due in an open loop on the thread of run().
   struct Station;
 
+  using Stations = std::vector<std::shared_ptr<Station>>;
+
+  /// Ends the phase once calls have found no connection for a timeout, and then returns why.
+  [[nodiscard]] std::string end_if_lost(const Stations& stations);
   void pump(const std::shared_ptr<Station>& station);
   void issue(const std::shared_ptr<Station>& station, const Operation& operation);
   void ended(const std::shared_ptr<Station>& station, const Operation& operation,
@@ -32,6 +40,9 @@ class CallDriver final : public Driver {
   Concurrency concurrency_;  // over all doors
   bool is_open_ = false;
   Audit* const audit_;
+  Clock::time_point next_look_{};      // at the target's connections
+  Clock::time_point cut_off_since_{};  // It counts only while `is_cut_off_`.
+  std::atomic<bool> is_cut_off_{false};
 
   std::mutex mutex_;  // guards busy_
   std::condition_variable all_ended_;

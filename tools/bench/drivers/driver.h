@@ -51,6 +51,10 @@ class CallTarget {
   /// and a lane of its own. At least 1; asked after open().
   [[nodiscard]] virtual std::size_t doors() const = 0;
   [[nodiscard]] virtual std::size_t connections() const { return 0; }
+  /// Returns an empty text while it can reach a store, and otherwise what it has lost.
+  [[nodiscard]] virtual std::string why_cut_off() const { return ""; }
+  /// Ends all calls of a target that is cut off. Further ones need another open().
+  virtual void hang_up() {}
   [[nodiscard]] virtual DeadEndpoints dead_endpoints() const { return {}; }
   [[nodiscard]] virtual MetricsPage own_metrics() const { return {}; }
 

@@ -108,7 +108,9 @@ class GrpcLoop final : public LoadLoop {
       while (!page.call->status() && Clock::now() < page.deadline) connection.wait(page.deadline);
       if (!page.call->status()) connection.fail("no answer in time");
       const auto outcome = run_->requests.judge(page.work, *page.call);
-      if (outcome) return outcome->code.empty() ? "" : "listing the keys failed: " + outcome->code;
+      if (outcome && outcome->code.empty()) break;
+      if (outcome)
+        return "listing the keys failed: " + outcome->code + " (" + outcome->detail + ")";
       list = std::move(page.work);
     }
     return "";

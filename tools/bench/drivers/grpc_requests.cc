@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "tools/bench/workloads/survey.h"
+
 namespace cairn::tools::bench {
 namespace {
 
@@ -54,7 +56,10 @@ Outcome outcome_of_failure(const wire::Status& status) {
   const wire::Code code = status.code;
   const bool undone = code == kInvalidArgument || code == kPermissionDenied ||
                       code == kUnauthenticated || code == kUnimplemented;
-  return {Outcome::Result::kError, "grpc_" + std::to_string(static_cast<int>(code)), undone};
+  return {.result = Outcome::Result::kError,
+          .code = "grpc_" + std::to_string(static_cast<int>(code)),
+          .undone = undone,
+          .detail = status.message};
 }
 
 }  // namespace
@@ -85,6 +90,8 @@ wire::PutRequest GrpcRequests::put_of(const Operation& operation) const {
 
 wire::RangeRequest GrpcRequests::range_of(const GrpcOperation& pending) const {
   const Operation& operation = pending.operation;
+  if (const Survey* survey = operation.survey)
+    return {.key = survey->start(), .range_end = survey->end(), .limit = operation.length};
   wire::RangeRequest range{
       .key = pending.next_key.empty() ? key_of(work_, operation.key) : pending.next_key,
       .limit = operation.length,
@@ -132,6 +139,8 @@ std::optional<Outcome> GrpcRequests::judge_range(GrpcOperation& pending,
     if (response.kvs.empty()) return Outcome{Outcome::Result::kAbsent};
     return Outcome{.stamp = stamps_ ? read_stamp(response.kvs[0].value) : 0};
   }
+  if (Survey* survey = pending.operation.survey)
+    for (const wire::KeyValue& item : response.kvs) survey->see(item.key, item.value);
   pending.items += response.kvs.size();
   if (pending.operation.kind != Kind::kList) return Outcome{.items = pending.items};
   if (pending.next_key.empty()) {

@@ -5,7 +5,9 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/bench/workloads/survey.h"
 #include "tools/bench/workloads/txn_work.h"
+#include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -15,6 +17,7 @@ using Action = Operation::Action;
 constexpr std::uint64_t kLaneSeeds = 0x9e3779b97f4a7c15;
 constexpr std::uint32_t kConflictsMax = 10'000;  // of one transaction
 constexpr int kFillTimeouts = 6;  // A fill or a load gives up after so many without a success.
+constexpr std::size_t kDetailBytesMax = 1000;
 constexpr std::chrono::milliseconds kPublishEvery{100};
 
 std::uint64_t nanoseconds(Clock::duration d) {
@@ -72,7 +75,7 @@ Lane::Lane(const Work& work, const Phase& phase, std::uint64_t index, std::uint6
 }
 
 bool Lane::spent(Clock::time_point now) const {
-  if (left_ == 0 && put_off_.empty()) return true;
+  if (is_abandoned_ || (left_ == 0 && put_off_.empty())) return true;
   if (work_.interrupted != nullptr && *work_.interrupted && phase_.what != Phase::What::kCleanup)
     return true;
   if (fill_) return fill_->is_complete() || now >= give_up_;
@@ -108,8 +111,8 @@ std::optional<Operation> Lane::take(Clock::time_point now) {
 bool Lane::puts_off(const Operation& operation, const Outcome& outcome, Clock::time_point now) {
   constexpr std::chrono::milliseconds kPause{50};
   if (phase_.what == Phase::What::kMeasure || tally_.errors > 0) return false;
-  const bool loads = phase_.what == Phase::What::kLoad;
-  if (!is_overload(outcome.code) && !(loads && is_of_failover(outcome.code))) return false;
+  const bool prepares = phase_.what == Phase::What::kLoad || phase_.what == Phase::What::kSurvey;
+  if (!is_overload(outcome.code) && !(prepares && is_of_failover(outcome.code))) return false;
   if (now > std::max(start_, tally_.last) + kFillTimeouts * work_.timeout) return false;
   ++tally_.put_off;
   Operation& again = put_off_.emplace_back(operation);
@@ -152,6 +155,14 @@ void Lane::choose(Operation& operation) {
     operation.key = std::exchange(next_in_order_, next_in_order_ + step_);
     return;
   }
+  if (phase_.what == Phase::What::kSurvey) {
+    operation.kind = Kind::kScan;
+    operation.action = Action::kScan;
+    operation.linearizable = true;
+    operation.survey = phase_.survey;
+    operation.length = phase_.survey->limit();
+    return;
+  }
   if (work_.txns != nullptr) return choose_txn(operation);
   if (phase_.what != Phase::What::kMeasure) {
     const bool load = phase_.what == Phase::What::kLoad;
@@ -163,15 +174,16 @@ void Lane::choose(Operation& operation) {
     return;
   }
   operation.kind = choose_kind();
+  if (operation.kind == Kind::kInsert) operation.kind = phase_.inserts_become;
   switch (operation.kind) {
     case Kind::kGet:
     case Kind::kModify:
-      operation.key = chooser_.to_read(random_);
+      operation.key = chooser_.existing(random_);
       return;
     case Kind::kPut:
     case Kind::kGuarded:
       operation.action = Action::kPut;
-      operation.key = chooser_.to_put(random_);
+      operation.key = chooser_.existing(random_);
       operation.keyed = work_.mix->keyed;
       return;
     case Kind::kInsert:
@@ -182,7 +194,7 @@ void Lane::choose(Operation& operation) {
       return;
     case Kind::kScan:
       operation.action = Action::kScan;
-      operation.key = chooser_.to_read(random_);
+      operation.key = chooser_.existing(random_);
       operation.length = static_cast<std::uint32_t>(1 + random_.below(work_.scan_length));
       return;
     case Kind::kList:
@@ -200,10 +212,10 @@ std::optional<Operation> Lane::txn_ended(const Operation& operation, const Outco
   if (outcome.result == Outcome::Result::kOk) {
     succeeded(operation, now);
   } else if (outcome.result != Outcome::Result::kConflict) {
-    failed(operation, outcome.code, now);
+    failed(operation, outcome, now);
   } else if (operation.conflicts == kConflictsMax ||
              operation.txn->shape != Transaction::Shape::kGuarded) {
-    failed(operation, "txn_conflict", now);
+    failed(operation, {.code = "txn_conflict"}, now);
   } else {
     ++tally_.conflicts;
     Operation next = operation;
@@ -217,7 +229,7 @@ std::optional<Operation> Lane::txn_ended(const Operation& operation, const Outco
 
 std::optional<Operation> Lane::guard_failed(const Operation& operation, Clock::time_point now) {
   if (operation.conflicts == kConflictsMax) {
-    failed(operation, "txn_conflict", now);
+    failed(operation, {.code = "txn_conflict"}, now);
     return std::nullopt;
   }
   ++tally_.conflicts;
@@ -255,13 +267,13 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
   if (fill_) fill_->ended(operation, outcome.result == Outcome::Result::kOk, now);
   if (operation.tail != 0 && operation.action == Action::kPut) chooser_.insert_ended(operation.key);
   if (outcome.result == Outcome::Result::kError) {
-    failed(operation, outcome.code, now);
+    failed(operation, outcome, now);
     return std::nullopt;
   }
   if (outcome.result == Outcome::Result::kAbsent) {
     ++tally_.absent;
     if (work_.absent_is_error) {
-      failed(operation, "key_not_found", now);
+      failed(operation, {.code = "key_not_found"}, now);
       return std::nullopt;
     }
   }
@@ -326,9 +338,11 @@ void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   count(now);
 }
 
-void Lane::failed(const Operation& operation, const std::string& code, Clock::time_point now) {
+void Lane::failed(const Operation& operation, const Outcome& outcome, Clock::time_point now) {
   ++tally_.errors;
-  ++tally_.errors_by_code[code];
+  ++tally_.errors_by_code[outcome.code];
+  if (!outcome.detail.empty() && !tally_.details_by_code.contains(outcome.code))
+    tally_.details_by_code[outcome.code] = printable(outcome.detail.substr(0, kDetailBytesMax));
   tally_.failing.record(nanoseconds(now - operation.due));
   tally_.failing_service += now - operation.began;
   tally_.series.failed(now - start_);
@@ -340,12 +354,12 @@ void Lane::failed(const Operation& operation, const std::string& code, Clock::ti
 
 void Lane::verified(const Operation& operation, const Outcome& outcome, Clock::time_point now) {
   if (outcome.result == Outcome::Result::kError) {
-    failed(operation, outcome.code, now);
+    failed(operation, outcome, now);
   } else if (audit_->holds_last_write(operation.key, outcome)) {
     succeeded(operation, now);
   } else {
     if (tally_.lost.size() < Tally::kLostMax) tally_.lost.push_back(operation.key);
-    failed(operation, "lost", now);
+    failed(operation, {.code = "lost"}, now);
   }
 }
 

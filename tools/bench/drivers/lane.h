@@ -42,6 +42,8 @@ class Lane {
   std::optional<Operation> take(Clock::time_point now);
   /// No operation will be given any more.
   [[nodiscard]] bool spent(Clock::time_point now) const;
+  /// Gives no further operation.
+  void abandon() { is_abandoned_ = true; }
   /// Open loop: when the next operation is due.
   [[nodiscard]] Clock::time_point next_due() const { return next_due_; }
   [[nodiscard]] bool open_loop() const { return interval_ != Clock::duration::zero(); }
@@ -57,7 +59,7 @@ class Lane {
 
  private:
   /// Outside a measurement, an operation that is refused for overload is repeated after a pause.
-  /// So is a write of the load that meets a failover.
+  /// So is one of the survey or the load that meets a failover.
   [[nodiscard]] bool puts_off(const Operation& operation, const Outcome& outcome,
                               Clock::time_point now);
   Kind choose_kind();
@@ -71,7 +73,7 @@ class Lane {
   [[nodiscard]] std::optional<Operation> next_in_queue(const Operation& done,
                                                        const Outcome& outcome) const;
   void succeeded(const Operation& operation, Clock::time_point now);
-  void failed(const Operation& operation, const std::string& code, Clock::time_point now);
+  void failed(const Operation& operation, const Outcome& outcome, Clock::time_point now);
   void publish_latencies(Clock::time_point now);
   void count(Clock::time_point now);
   [[nodiscard]] Clock::time_point within_run(Clock::time_point now) const;
@@ -80,6 +82,7 @@ class Lane {
   const Work& work_;
   const Phase phase_;
   std::uint64_t left_;
+  bool is_abandoned_ = false;
   std::uint64_t next_in_order_;  // of a load: the key; of a verification: its place in the list
   const std::uint64_t step_;
   const Clock::time_point start_;

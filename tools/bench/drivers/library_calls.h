@@ -8,12 +8,16 @@
 #include "cairn/kv/store.h"
 #include "tools/bench/drivers/driver.h"
 #include "tools/bench/workloads/keys.h"
+#include "tools/bench/workloads/survey.h"
 #include "tools/bench/workloads/values.h"
 
 namespace cairn::tools::bench {
 
 inline Outcome failed_outcome(const kv::Error& error) {
-  return {Outcome::Result::kError, kv::name(error.code), error.committed == kv::Committed::kNo};
+  return {.result = Outcome::Result::kError,
+          .code = kv::name(error.code),
+          .undone = error.committed == kv::Committed::kNo,
+          .detail = error.detail};
 }
 
 inline kv::ReadOptions read_options(const Work& work, const Operation& operation) {
@@ -81,6 +85,18 @@ void library_scan(Library& library, const Work& work, std::string key, std::uint
                      });
 }
 
+template <class Library>
+void library_survey(Library& library, Survey& survey, CallTarget::Done done) {
+  library.async_scan(
+      kv::ScanOptions{.start = survey.start(), .end = survey.end(), .limit = survey.limit()},
+      [&survey, done = std::move(done)](const kv::Result<kv::ScanResult>& result) {
+        if (result.has_error()) return done(failed_outcome(result.error()));
+        if (result->filtered) return done(partly_hidden_page());
+        for (const kv::Item& item : result->items) survey.see(item.key, item.value);
+        done(Outcome{});
+      });
+}
+
 inline kv::Txn declared(const Transaction& txn) {
   kv::Txn out;
   out.then.reserve(txn.parts.size());
@@ -129,6 +145,8 @@ void library_call(Library& library, const Work& work, const ValuePool& values,
     case Operation::Action::kGet:
       return library_get(library, std::move(key), read_options(work, operation), std::move(done));
     case Operation::Action::kScan:
+      if (operation.survey != nullptr)
+        return library_survey(library, *operation.survey, std::move(done));
       return library_scan(library, work, std::move(key), operation.length,
                           read_options(work, operation), std::move(done));
   }

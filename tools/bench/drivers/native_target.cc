@@ -22,6 +22,7 @@ std::string NativeTarget::open() {
       concurrency_.connections != 0 ? concurrency_.connections : threads;
   const std::size_t count =
       std::clamp(threads, (connections + kPerClientMax - 1) / kPerClientMax, connections);
+  clients_.clear();
   for (std::size_t i = 0; i < count; ++i) {
     kv::ClientOptions options = options_;
     options.connections_per_node = share(connections, i, count);
@@ -43,6 +44,18 @@ std::size_t NativeTarget::connections() const {
   std::size_t open = 0;
   for (const kv::Client& client : clients_) open += client.stats().connections;
   return open;
+}
+
+std::string NativeTarget::why_cut_off() const {
+  if (connections() > 0) return "";
+  std::string urls;
+  for (const std::string& address : endpoints_)
+    urls += (urls.empty() ? "cairn://" : ",cairn://") + address;
+  return urls + ": the connection is lost, and no node has taken a new one";
+}
+
+void NativeTarget::hang_up() {
+  for (kv::Client& client : clients_) client.stop();
 }
 
 void NativeTarget::call(std::size_t door, const Operation& operation, Done done) {

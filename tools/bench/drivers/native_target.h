@@ -20,6 +20,8 @@ class NativeTarget final : public CallTarget {
   std::string open() override;
   std::size_t doors() const override { return clients_.size(); }
   std::size_t connections() const override;
+  [[nodiscard]] std::string why_cut_off() const override;
+  void hang_up() override;
   /// Returns those that open() could not reach.
   [[nodiscard]] DeadEndpoints dead_endpoints() const override { return dead_endpoints_; }
   void call(std::size_t door, const Operation& operation, Done done) override;

@@ -2,8 +2,10 @@
 
 #include "tools/bench/drivers/protocol.h"
 #include "tools/bench/drivers/txn_http.h"
+#include "tools/bench/workloads/survey.h"
 #include "tools/bench/workloads/values.h"
 #include "tools/lib/client/cluster_client.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::bench {
 namespace {
@@ -29,7 +31,19 @@ Outcome problem_of(const Operation& operation, const Answer& answer) {
   }
   // What the door refuses before it is a write says nothing of "committed": 4xx is never done.
   const bool refused = answer.status < 500 && problem.committed.empty();
-  return {Outcome::Result::kError, problem.code, problem.committed == "no" || refused};
+  return {.result = Outcome::Result::kError,
+          .code = problem.code,
+          .undone = problem.committed == "no" || refused,
+          .detail = problem.detail};
+}
+
+Outcome show_cairn_page(Survey& survey, std::string_view body) {
+  const boost::json::object page = json_object(body);
+  if (!page.contains("items")) return {Outcome::Result::kError, "not_a_node"};
+  if (json_text(page, "filtered") == "true") return partly_hidden_page();
+  for (const boost::json::object& item : json_objects(page, "items"))
+    survey.see(json_bytes(item, "key").value_or(""), json_bytes(item, "value").value_or(""));
+  return {};
 }
 
 std::uint64_t count_of(std::string_view text, std::string_view word) {
@@ -81,9 +95,14 @@ class CairnProtocol final : public Protocol {
         return;
       case Action::kScan:
         out += "GET /v1/kv?start=";
-        append_key(out += prefix_, operation.key, work_.key_size);
-        ((out += scan_end_) += "&limit=") += std::to_string(operation.length);
-        if (!query_.empty()) (out += '&') += query_;
+        if (const Survey* survey = operation.survey) {
+          out += percent_encode(survey->start()) + "&end=" + percent_encode(survey->end());
+        } else {
+          append_key(out += prefix_, operation.key, work_.key_size);
+          out += scan_end_;
+        }
+        (out += "&limit=") += std::to_string(operation.length);
+        if (!operation.linearizable && !query_.empty()) (out += '&') += query_;
         break;
     }
     out += " HTTP/1.1\r\n";
@@ -97,6 +116,7 @@ class CairnProtocol final : public Protocol {
     if (answer.status >= 300) return problem_of(operation, answer);
     // A proxy that does not know the name may answer 200 and nothing.
     if (!answer.body.starts_with('{')) return {Outcome::Result::kError, "not_a_node", false};
+    if (operation.survey != nullptr) return show_cairn_page(*operation.survey, answer.body);
     if (operation.action == Action::kTxn) return judge_cairn_txn(*operation.txn, answer.body);
     if (operation.action == Action::kPut && work_.consistency == Consistency::kCausal)
       note_write(find_revision(answer.body));

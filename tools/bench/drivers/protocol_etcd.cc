@@ -1,12 +1,23 @@
 #include "http/text/json_text.h"
 #include "tools/bench/drivers/protocol.h"
 #include "tools/bench/drivers/txn_http.h"
+#include "tools/bench/workloads/survey.h"
 #include "tools/bench/workloads/values.h"
+#include "tools/lib/text/json_view.h"
 
 namespace cairn::tools::bench {
 namespace {
 
 using Action = Operation::Action;
+
+Outcome show_etcd_page(Survey& survey, std::string_view body) {
+  const boost::json::object page = json_object(body);
+  if (!page.contains("header")) return {Outcome::Result::kError, "not_a_node"};
+  for (const boost::json::object& item : json_objects(page, "kvs"))
+    survey.see(http::decode_padded_base64(json_text(item, "key")).value_or(""),
+               http::decode_padded_base64(json_text(item, "value")).value_or(""));
+  return {};
+}
 
 class EtcdProtocol final : public Protocol {
  public:
@@ -19,14 +30,16 @@ class EtcdProtocol final : public Protocol {
 
   void append(std::string& out, const Operation& operation, std::string_view host) const override {
     if (operation.action == Action::kTxn) return append_etcd_txn(out, *operation.txn, host);
-    std::string body = "{\"key\":\"" + http::encode_base64(key_of(work_, operation.key)) + '"';
+    const Survey* const survey = operation.survey;
+    const std::string key = survey != nullptr ? survey->start() : key_of(work_, operation.key);
+    std::string body = "{\"key\":\"" + http::encode_base64(key) + '"';
     if (operation.action == Action::kPut) {
       body += ",\"value\":\"" + value_of(operation) + '"';
     } else if (operation.action != Action::kRemove) {
       if (operation.action == Action::kScan) {
-        // The end "\0" is: to the last key.
-        const std::string end =
-            work_.prefix.empty() ? "AA==" : http::encode_base64(end_of_keys(work_));
+        std::string end =
+            http::encode_base64(survey != nullptr ? survey->end() : end_of_keys(work_));
+        if (end.empty()) end = "AA==";  // The end "\0" is: to the last key.
         body += ",\"range_end\":\"" + end + "\",\"limit\":" + std::to_string(operation.length);
       }
       if (work_.consistency == Consistency::kEventual && !operation.linearizable) {
@@ -46,9 +59,12 @@ class EtcdProtocol final : public Protocol {
 
   Outcome judge(const Operation& operation, const Answer& answer) const override {
     if (answer.status >= 300) {
-      return {Outcome::Result::kError, "http_" + std::to_string(answer.status),
-              answer.status < 500};
+      return {.result = Outcome::Result::kError,
+              .code = "http_" + std::to_string(answer.status),
+              .undone = answer.status < 500,
+              .detail = json_text(json_object(answer.body), "message")};
     }
+    if (operation.survey != nullptr) return show_etcd_page(*operation.survey, answer.body);
     if (operation.action == Action::kTxn) return judge_etcd_txn(*operation.txn, answer.body);
     Outcome outcome;
     if (operation.action == Action::kGet) {

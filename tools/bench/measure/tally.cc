@@ -20,6 +20,7 @@ void Tally::merge(const Tally& other) {
   put_off += other.put_off;
   failing_service += other.failing_service;
   for (const auto& [code, count] : other.errors_by_code) errors_by_code[code] += count;
+  details_by_code.insert(other.details_by_code.begin(), other.details_by_code.end());
   latency.merge(other.latency);
   service.merge(other.service);
   for (std::size_t i = 0; i < kKinds; ++i) by_kind[i].merge(other.by_kind[i]);
@@ -79,6 +80,16 @@ std::string Tally::errors_text() const {
       std::to_string(errors) + " of " + std::to_string(operations) + " operations failed";
   if (most == errors_by_code.end()) return text;
   return text + (most->second == errors ? " with " : ", most often with ") + printable(most->first);
+}
+
+std::string Tally::causes_text() const {
+  std::string text;
+  for (const auto& [code, count] : errors_by_code) {
+    text += (text.empty() ? "" : ", ") + std::to_string(count) + " " + printable(code);
+    if (const auto detail = details_by_code.find(code); detail != details_by_code.end())
+      text += " (" + detail->second + ")";
+  }
+  return text;
 }
 
 WriteTimes::Gap Tally::longest_write_gap() const {

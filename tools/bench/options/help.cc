@@ -77,7 +77,8 @@ Exit status:
   0      the run has passed
   1      a clause was not met, or without --slo an operation failed or was never sent
   1      a check, a fill, the first step of a ramp, --capacity or --cleanup has failed
-  2      the command has a mistake
+  1      the keys cannot be read or loaded, or the memory does not suffice
+  2      the command has a mistake, or would overwrite a key that kvbench has not written
   3      no server can be reached
   128+N  signal N has cut the run short; a second signal ends kvbench at once
 )";
@@ -111,8 +112,9 @@ std::string with_advice_on_words(std::string error, const Settings& settings,
                                  const std::vector<std::string>& arguments) {
   using Translation = std::pair<std::string_view, const char*>;
   constexpr Translation kForeignFlags[] = {
-      {"-c", "--clients"}, {"-d", "--duration"}, {"-z", "--duration"}, {"-t", "--threads"},
-      {"-n", "--ops"},     {"-R", "--rate"},     {"-q", "--rate"}};
+      {"-c", "--clients"}, {"-d", "--duration"},      {"-z", "--duration"},
+      {"-t", "--threads"}, {"-n", "--ops"},           {"-R", "--rate"},
+      {"-q", "--rate"},    {"-threads", "--clients"}, {"-target", "--rate"}};
   std::string advice;
   for (std::size_t at = 0; at < arguments.size();) {
     const std::string& word = arguments[at];

@@ -24,6 +24,7 @@ std::string bad_choice(const Settings& settings, const char* name, const std::st
 }
 
 constexpr std::uint64_t kKeysMax = 1'000'000'000;
+constexpr std::uint64_t kInFlightMax = 1'000'000;
 
 enum class Amount { kCount, kSize };
 
@@ -131,7 +132,8 @@ Wrong read_target(const Settings& settings, Options& options) {
   options.grpc = target == "grpc";
   options.etcd = target == "etcd" || options.grpc;
   if (target != "cairn" && !options.etcd)
-    return bad_choice(settings, "target", "cairn, etcd or grpc");
+    return bad_choice(settings, "target", "cairn, etcd or grpc") +
+           (parse_number(target) ? "; YCSB's target is --rate here" : "");
   if (options.etcd && options.endpoints.empty())
     return "--target " + target + " needs HTTP endpoints";
   if (options.grpc &&
@@ -281,6 +283,7 @@ Wrong read_prefix(const Settings& settings, Options& options) {
   }
   if (prefix.size() + options.work.key_size > kKeyBytesMax)
     return "--prefix and --key-size make keys of more than 4096 bytes: shorten one of them";
+  options.overwrite = settings.on("overwrite");
   options.cleanup = settings.on("cleanup");
   if (options.cleanup && prefix.empty()) return "--cleanup needs --prefix, such as --prefix bench/";
   return std::nullopt;
@@ -301,8 +304,7 @@ Wrong read_work(const Settings& settings, Options& options) {
   // Inserted keys have larger numbers than those that are loaded.
   constexpr std::size_t kInsertSize = 12;
   std::size_t least = key_size_min(work.keys);
-  if (work.mix->share(Kind::kInsert) + work.mix->share(Kind::kQueue) > 0)
-    least = std::max(least, kInsertSize);
+  if (work.mix->adds_keys()) least = std::max(least, kInsertSize);
   if (work.mix->share(Kind::kTxn) > 0) least += txn_prefix(work).size();
   if (work.key_size < least) {
     return settings.where("key-size") + ": " + std::to_string(work.keys) + " keys of " +
@@ -367,6 +369,8 @@ Wrong read_load(const Settings& settings, Options& options) {
   }
   options.concurrency.clients = settings.number("clients") + options.work.readers;
   options.concurrency.pipeline = settings.number("pipeline");
+  if (options.concurrency.slots() > kInFlightMax)
+    return "--clients times --pipeline must be " + std::to_string(kInFlightMax) + " at most";
   options.concurrency.threads = settings.number("threads");
   if (!options.work.fills) options.warmup = settings.duration("warmup");
   options.work.timeout = options.timeout = settings.duration("timeout");

@@ -47,7 +47,8 @@ struct Options {
   std::uint64_t runs = 1;
   bool load = true;
   bool cleanup = false;
-  bool check = false;  // --check linearizable
+  bool overwrite = false;  // whatever its keys hold
+  bool check = false;      // --check linearizable
   bool check_serializable = false;
   bool verify = false;
   std::vector<ChaosStep> chaos;

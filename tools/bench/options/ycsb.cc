@@ -57,7 +57,9 @@ class YcsbReader {
   Wrong read(Options& options) {
     const std::size_t given = left_.size();
     Mix mix{"ycsb", {}, Distribution::kUniform, ""};
-    if (!take("workload", "CoreWorkload").ends_with("CoreWorkload"))
+    // YCSB names a Java class, and go-ycsb calls the same workload "core".
+    if (const std::string name = take("workload", "core");
+        name != "core" && !name.ends_with("CoreWorkload"))
       return "the property workload: kvbench has only the operations of YCSB's CoreWorkload";
     read_mix(mix);
     read_records(mix);
@@ -165,6 +167,8 @@ class YcsbReader {
   /// For YCSB, a limit of 0 is none. With both limits, a run ends at whichever comes first.
   void read_load(Options& options) {
     if (left_.contains("threadcount")) set({"clients"}, take("threadcount"), "threadcount");
+    if (settings_.given("threads") && !settings_.given("clients"))
+      say("warning: --threads sets kvbench's own threads; YCSB's threads are --clients here");
     if (const std::uint64_t rate = take_count("target", "0"))
       set({"rate", "ramp", "capacity"}, std::to_string(rate), "target");
     const std::uint64_t operations = take_count("operationcount", "0");

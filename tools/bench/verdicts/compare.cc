@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <new>
 
 #include "tools/bench/text/columns.h"
 #include "tools/bench/text/text.h"
@@ -231,10 +232,21 @@ int print_knees(const Measured& a, const Measured& b, double threshold) {
 /// An error, or an empty text.
 std::string read_measured(const std::string& path, Measured& measured) {
   constexpr std::size_t kReportBytesMax = 64u << 20;
-  std::string why;
-  auto bytes = read_file(path, kReportBytesMax, why);
-  if (!bytes) return why;
-  if (read_report(plain_file_text(std::move(*bytes)), measured)) return "";
+  // A parsed value takes many times the memory of its text, so the values have a limit too.
+  constexpr std::ptrdiff_t kReportValuesMax = 2'000'000;
+  const auto begins_value = [](char c) { return c == ',' || c == '[' || c == '{'; };
+  try {
+    std::string why;
+    auto bytes = read_file(path, kReportBytesMax, why);
+    if (!bytes) return why;
+    const std::string text = plain_file_text(std::move(*bytes));
+    if (std::ranges::count_if(text, begins_value) > kReportValuesMax)
+      return path + " has more than " + std::to_string(kReportValuesMax) +
+             " values, so it is not what kvbench --output json wrote";
+    if (read_report(text, measured)) return "";
+  } catch (const std::bad_alloc&) {
+    return path + " does not fit into the memory that kvbench may use";
+  }
   return path + " is not what kvbench --output json wrote";
 }
 

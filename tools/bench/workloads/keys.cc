@@ -14,13 +14,7 @@ KeyChooser::KeyChooser(Distribution distribution, std::uint64_t keys, std::uint6
   if (distribution == Distribution::kLatest) ages_.emplace(keys);
 }
 
-std::uint64_t KeyChooser::to_put(Random& random) {
-  if (distribution_ != Distribution::kLatest) return to_read(random);
-  newest_ = (newest_ + 1) % keys_;
-  return newest_;
-}
-
-std::uint64_t KeyChooser::to_read(Random& random) {
+std::uint64_t KeyChooser::existing(Random& random) {
   switch (distribution_) {
     case Distribution::kUniform:
       return random.below(keys_);
@@ -35,7 +29,7 @@ std::uint64_t KeyChooser::to_read(Random& random) {
 std::uint64_t KeyChooser::latest(Random& random) {
   const std::uint64_t age = ages_->next(random);
   if (age < inserted_) return first_insert_ + (inserted_ - 1 - age) * step_;
-  return (newest_ + keys_ - (age - inserted_)) % keys_;
+  return keys_ - 1 - (age - inserted_) % keys_;
 }
 
 std::uint64_t KeyChooser::to_insert() {

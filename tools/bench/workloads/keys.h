@@ -14,7 +14,7 @@ namespace cairn::tools::bench {
 enum class Distribution {
   kUniform,
   kZipfian,  // a few keys are hot, spread over the key space: YCSB's scrambled zipfian
-  kLatest,   // keys put or inserted lately are hot, by a zipfian rank of their age
+  kLatest,   // the keys inserted or loaded last are hot, by a zipfian rank of their age
 };
 
 /// The keys of one lane. There are keys 0 .. keys - 1 at first; this lane inserts
@@ -23,10 +23,8 @@ class KeyChooser {
  public:
   KeyChooser(Distribution distribution, std::uint64_t keys, std::uint64_t first_insert,
              std::uint64_t step);
-  /// A key to overwrite. kLatest: they go round the key space.
-  std::uint64_t to_put(Random& random);
   /// A key that is there: of the first ones, or (kLatest) inserted by this lane and acknowledged.
-  std::uint64_t to_read(Random& random);
+  std::uint64_t existing(Random& random);
   /// A key that is not there yet.
   std::uint64_t to_insert();
   /// An insert has ended; before it has, no one looks for its key, nor for those after it.
@@ -45,7 +43,6 @@ class KeyChooser {
   std::uint64_t step_;
   std::optional<Zipf> ages_;
   ScrambledZipf zipf_;
-  std::uint64_t newest_ = 0;    // kLatest: of those that were put
   std::uint64_t inserted_ = 0;  // that many first inserts have ended
   std::deque<bool> later_;      // which of the next ones have
 };

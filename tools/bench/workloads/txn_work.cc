@@ -100,8 +100,8 @@ TxnWork::Ptr TxnWork::next(KeyChooser& chooser, Random& random) {
 
 /// Their memory is asked for at once, so that the generator does not wait for it later.
 TxnWork::AccountPair TxnWork::choose_accounts(KeyChooser& chooser, Random& random) const {
-  const std::uint64_t from = chooser.to_put(random);
-  std::uint64_t to = chooser.to_put(random);
+  const std::uint64_t from = chooser.existing(random);
+  std::uint64_t to = chooser.existing(random);
   if (to == from) to = (from + 1) % work_.keys;
   __builtin_prefetch(&accounts_[from]);
   __builtin_prefetch(&accounts_[to]);

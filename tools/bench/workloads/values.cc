@@ -10,6 +10,15 @@
 namespace cairn::tools::bench {
 namespace {
 
+// Later runs know the keys of this one by it, so it must never change.
+constexpr std::string_view kSignature = "~kv^";
+
+/// Overwrites the end of the value, which is the last `size` bytes of `out`.
+void sign_value(std::string& out, std::size_t size) {
+  const std::size_t length = std::min(size, kSignature.size());
+  out.replace(out.size() - length, length, kSignature.substr(kSignature.size() - length));
+}
+
 void append_random(std::string& out, std::size_t size, std::uint64_t seed, bool as_text) {
   Random random(seed);
   const std::size_t begin = out.size();
@@ -20,6 +29,7 @@ void append_random(std::string& out, std::size_t size, std::uint64_t seed, bool 
     if (as_text) word = (word & 0x1f1f1f1f1f1f1f1f) + 0x3030303030303030;
     std::memcpy(out.data() + at, &word, std::min(sizeof word, out.size() - at));
   }
+  sign_value(out, size);
 }
 
 }  // namespace
@@ -33,6 +43,7 @@ ValuePool::ValuePool(std::size_t size, std::uint64_t seed) {
       do c = static_cast<char>('!' + random.below(94));
       while (c == '"' || c == '\\');
     }
+    sign_value(value, size);
     values_.push_back(std::move(value));
   }
 }
@@ -47,6 +58,13 @@ void ValuePool::append(std::string& out, const Operation& operation) const {
   if (operation.stamp != 0 && out.size() - at >= kStampSize) {
     write_stamp(out.data() + at, operation.stamp);
   }
+}
+
+bool is_own_value(std::string_view value, std::size_t size_written) {
+  if (value.ends_with(kSignature)) return true;
+  if (read_stamp(value) == 0) return !value.empty() && kSignature.ends_with(value);
+  if (value.size() == kStampSize) return size_written == kStampSize;
+  return kSignature.ends_with(value.substr(kStampSize));
 }
 
 void append_value(std::string& out, const Transaction::Part& part) {

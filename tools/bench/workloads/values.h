@@ -25,6 +25,10 @@ class ValuePool {
   std::vector<std::string> values_;
 };
 
+/// Says whether kvbench has written this value: it ends with a signature, or with what fits of it
+/// behind its stamp. A stamp alone proves little, so it counts only if `size_written` is as short.
+[[nodiscard]] bool is_own_value(std::string_view value, std::size_t size_written);
+
 /// Appends the value that a transaction gives one of its keys.
 void append_value(std::string& out, const Transaction::Part& part);
 [[nodiscard]] std::string value_of(const Transaction::Part& part);

@@ -92,6 +92,8 @@ std::uint64_t operations_of(const Work& work, const Phase& phase) {
       return work.keys;
     case Phase::What::kVerify:
       return work.txns != nullptr ? work.keys : phase.keys->size();
+    case Phase::What::kSurvey:
+      return 1;
     case Phase::What::kMeasure:
     case Phase::What::kCleanup:
       break;

@@ -44,6 +44,8 @@ struct Mix {
   [[nodiscard]] unsigned reads() const {
     return share(Kind::kGet) + share(Kind::kScan) + share(Kind::kList);
   }
+  /// Says whether it writes keys behind the first --keys.
+  [[nodiscard]] bool adds_keys() const { return share(Kind::kInsert) + share(Kind::kQueue) > 0; }
 };
 /// Returns the shares, such as "95.0 % get, 5.0 % put".
 [[nodiscard]] std::string text_of(const Mix& mix);
@@ -53,6 +55,7 @@ struct Mix {
 /// Returns an idempotency key that no call before has, in this run or another.
 [[nodiscard]] std::string fresh_idempotency_key();
 
+class Survey;
 class TxnWork;
 
 struct Work {
@@ -90,6 +93,7 @@ struct Phase {
     kLoad,     // put each key once, in order
     kVerify,   // get each of `keys` once, or each account
     kCleanup,  // delete `operations` keys from `first_key` on
+    kSurvey,   // list the next page of `survey`
   } what = What::kMeasure;
   std::uint64_t operations = UINT64_MAX;
   Clock::duration duration = Clock::duration::max();
@@ -99,6 +103,8 @@ struct Phase {
   std::uint64_t first_insert = 0;  // the first key that no phase before has inserted; 0: none has
   const std::vector<std::uint64_t>* keys = nullptr;
   std::uint64_t first_key = 0;
+  Kind inserts_become = Kind::kInsert;  // A warm-up must not add to the data that is measured.
+  Survey* survey = nullptr;
 };
 
 /// Returns how many operations the phase has, or UINT64_MAX.
@@ -153,6 +159,7 @@ struct Operation {
   std::uint64_t tail = 0;       // of a queue: the key that it has put
   std::uint64_t place = 0;      // of a fill's put: its place in the order of the keys
   bool fresh_value = false;     // of a put: `value` is the seed of a value of its own
+  Survey* survey = nullptr;     // of a scan: it has the range, and is shown the items
 };
 
 /// What became of a request.
@@ -165,6 +172,7 @@ struct Outcome {
   std::uint64_t revision = 0;  // of a transaction
   std::vector<Seen> seen{};    // for each part of a transaction that read; otherwise empty
   std::optional<std::uint64_t> first_key{};  // that a scan returned
+  std::string detail{};                      // of an error: the server's cause and advice
 };
 
 }  // namespace cairn::tools::bench
