@@ -81,6 +81,33 @@ TEST_F(WindowsFiles, AFileThatAScannerHoldsForAMoment_IsOpenedRenamedReplacedAnd
   EXPECT_THAT(files_.list(directory("")).value(), testing::IsEmpty());
 }
 
+TEST_F(WindowsFiles, ADirectoryWhoseRemovedFileAScannerStillReads_IsRemovedOnceThatEnds) {
+  const std::string folder = directory("folder");
+  const std::string file = folder + "/file";
+  ASSERT_TRUE(files_.create_directories(folder));
+  port::Handle read = port::open_handle(port::long_path(file), GENERIC_READ, OPEN_ALWAYS, 0);
+  EXPECT_EQ(files_.remove_directory(folder).error(), boost::system::errc::directory_not_empty);
+  ASSERT_TRUE(files_.remove(file));
+  auto done = std::async(std::launch::async, [&] { return files_.remove_directory(folder); });
+  (void)done.wait_for(milliseconds{200});  // Only NTFS lets it end while the file is read.
+  read.reset();
+  EXPECT_TRUE(done.get());
+}
+
+TEST_F(WindowsFiles, AFileThatAScannerHasMapped_IsRemovedOnceThatEnds) {
+  const std::string file = directory("file");
+  ASSERT_TRUE(files_.open(file, wal::OpenMode::kCreate).value()->truncate(1));
+  port::Handle mapping(
+      ::CreateFileMappingW(port::open_handle(port::long_path(file), GENERIC_READ).get(), nullptr,
+                           PAGE_READONLY, 0, 0, nullptr));
+  ASSERT_TRUE(mapping);
+  auto done = std::async(std::launch::async, [&] { return files_.remove(file); });
+  (void)done.wait_for(milliseconds{200});
+  mapping.reset();
+  EXPECT_TRUE(done.get());
+  EXPECT_THAT(files_.list(directory("")).value(), testing::IsEmpty());
+}
+
 TEST_F(WindowsFiles, AFileThatStaysHeld_IsBusyAfterSomeSeconds) {
   const port::Handle held = hold(directory("file"));
   EXPECT_EQ(files_.open(directory("file"), wal::OpenMode::kRead).error(),

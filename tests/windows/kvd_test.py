@@ -106,7 +106,7 @@ class Shipping(unittest.TestCase):
 
 
 class Manners(unittest.TestCase):
-    def test_closing_the_console_stops_it_cleanly(self):
+    def test_closing_the_console_stops_it_cleanly_and_a_logoff_does_not(self):
         cluster = MixedCluster()
         node = cluster.nodes[0]
         line = subprocess.list2cmdline([windows_path(WINDOWS_BIN / "kvd.exe"), *node.command()[2:]])
@@ -118,6 +118,8 @@ class Manners(unittest.TestCase):
         node.start = start
         with cluster:
             with node.process.stdin:
+                os.write(node.process.stdin.fileno(), b"x")
+                wait_until(lambda: "a user has logged off" in node.log_text(), 30, "the logoff")
                 node.write("key", b"value")
             self.assertEqual(node.process.wait(timeout=30 * PATIENCE), 0, node.log_tail())
 

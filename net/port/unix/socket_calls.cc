@@ -27,6 +27,10 @@ void allow_restart_on_port(int socket) noexcept {
   ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
 }
 
+int listen_socket(int socket, int backlog) noexcept {
+  return ::listen(socket, backlog) == 0 ? 0 : errno;
+}
+
 int connect_socket(int socket, const sockaddr* address, socklen_t size) noexcept {
   return ::connect(socket, address, size) == 0 || errno == EINPROGRESS ? 0 : errno;
 }

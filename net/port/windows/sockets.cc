@@ -110,6 +110,12 @@ void close_socket(int socket) noexcept {
 /// Windows allows that unasked. SO_REUSEADDR would let two servers listen at one port.
 void allow_restart_on_port(int /*socket*/) noexcept {}
 
+/// Windows cuts a plain backlog to about 200. A negative one is SOMAXCONN_HINT(), which not every
+/// SDK declares.
+int listen_socket(int socket, int backlog) noexcept {
+  return ::listen(socket, -backlog) == 0 ? 0 : socket_error();
+}
+
 int connect_socket(int socket, const sockaddr* address, socklen_t size) noexcept {
   const int error = ::connect(socket, address, size) == 0 ? 0 : socket_error();
   return error == EAGAIN ? 0 : error;

@@ -156,6 +156,19 @@ bool rename_handle(HANDLE handle, const std::wstring& to, bool replace) {
   return ::SetFileInformationByHandle(handle, FileRenameInfo, room.data(), size);
 }
 
+/// Makes a name durable through the handle of its file or directory. A file server may refuse to
+/// flush a directory, and then no call can. Only backups get there, as a data directory is local.
+bool flush_name(HANDLE handle) noexcept {
+  if (::FlushFileBuffers(handle)) return true;
+  const DWORD error = ::GetLastError();
+  FILE_REMOTE_PROTOCOL_INFO remote{};
+  if (is_unsupported() &&
+      ::GetFileInformationByHandleEx(handle, FileRemoteProtocolInfo, &remote, sizeof remote))
+    return true;
+  ::SetLastError(error);
+  return false;
+}
+
 Result<void> make_directory(const std::wstring& path) {
   constexpr std::size_t kRootSize = std::wstring_view(LR"(\\?\C:\)").size();
   if (const DWORD kind = ::GetFileAttributesW(path.c_str()); kind != INVALID_FILE_ATTRIBUTES)
@@ -203,7 +216,7 @@ Result<void> PosixFileSystem::rename(const std::string& from, const std::string&
     };
     if (!handle || !retry_while_held(move, ERROR_ACCESS_DENIED)) return last_error();
     // Nothing promises that a flush of the directory saves the new name, so the file's is added.
-    if (!::FlushFileBuffers(handle.get()) && !is_unsupported()) return last_error();
+    if (!flush_name(handle.get())) return last_error();
     return {};
   });
 }
@@ -221,11 +234,14 @@ Result<void> PosixFileSystem::remove(const std::string& path) noexcept {
     if (!is_unsupported()) return last_error();
     const std::wstring gone = name.substr(0, name.rfind(L'\\') + 1) + std::wstring(kGonePrefix) +
                               std::to_wstring(port::system_random());
-    (void)rename_handle(handle.get(), gone, false);
+    (void)retry_while_held([&] { return rename_handle(handle.get(), gone, false); },
+                           ERROR_ACCESS_DENIED);
     FILE_DISPOSITION_INFO at_close{TRUE};
-    if (!::SetFileInformationByHandle(handle.get(), FileDispositionInfo, &at_close,
-                                      sizeof at_close))
-      return last_error();
+    const auto remove_at_close = [&] {
+      return ::SetFileInformationByHandle(handle.get(), FileDispositionInfo, &at_close,
+                                          sizeof at_close);
+    };
+    if (!retry_while_held(remove_at_close, ERROR_ACCESS_DENIED)) return last_error();
     return {};
   });
 }
@@ -237,18 +253,22 @@ Result<void> PosixFileSystem::create_directories(const std::string& path) noexce
 Result<void> PosixFileSystem::remove_directory(const std::string& path) noexcept {
   return catching_bad_alloc([&]() -> Result<void> {
     const std::wstring name = long_path(path);
-    if (!retry_while_held([&] { return ::RemoveDirectoryW(name.c_str()); })) return last_error();
+    const auto attempt = [&] { return ::RemoveDirectoryW(name.c_str()); };
+    if (retry_while_held(attempt)) return {};
+    if (::GetLastError() != ERROR_DIR_NOT_EMPTY) return last_error();
+    // A removed file stays in its directory, unlisted, for as long as another program holds it.
+    if (const auto names = list(path); !names || !names->empty()) return system_error(ENOTEMPTY);
+    if (!retry_while_held(attempt, ERROR_DIR_NOT_EMPTY)) return last_error();
     return {};
   });
 }
 
 Result<void> PosixFileSystem::sync_directory(const std::string& path) noexcept {
   return catching_bad_alloc([&]() -> Result<void> {
-    // A flush needs either right. Whoever has neither cannot have added a name to the directory.
+    // A flush needs either right.
     Handle handle = open_handle(long_path(path), FILE_ADD_SUBDIRECTORY);
     if (!handle) handle = open_handle(long_path(path), FILE_ADD_FILE);
-    if (!handle && ::GetLastError() == ERROR_ACCESS_DENIED) return {};
-    if (!handle || (!::FlushFileBuffers(handle.get()) && !is_unsupported())) return last_error();
+    if (!handle || !flush_name(handle.get())) return last_error();
     return {};
   });
 }

@@ -17,6 +17,8 @@ struct SignalListener::State {
   }
 
   static BOOL WINAPI take_event(DWORD kind) {
+    // Only services get this one, and whichever user leaves.
+    if (kind == CTRL_LOGOFF_EVENT) return TRUE;
     State& state = *of_process();
     {
       const std::lock_guard lock(state.mutex);
