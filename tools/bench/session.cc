@@ -15,6 +15,7 @@
 #include "tools/bench/text/text.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/secrets.h"
+#include "tools/lib/settings/tls_flags.h"
 #include "wal/port/system.h"
 
 namespace cairn::tools::bench {
@@ -43,9 +44,7 @@ const char* name_of(Distribution distribution) {
 }
 
 bool on_loopback(const std::vector<Endpoint>& endpoints) {
-  return std::all_of(endpoints.begin(), endpoints.end(), [](const Endpoint& e) {
-    return e.host == "localhost" || e.host == "::1" || e.host.starts_with("127.");
-  });
+  return std::ranges::all_of(endpoints, &Endpoint::is_loopback);
 }
 
 /// What would have been due after an early end is not owed, and neither is what was just due.
@@ -126,7 +125,7 @@ std::unique_ptr<Driver> Session::make_driver() {
     client.sessions = options_.sessions;
     client.token = options_.token;
     client.breaker.failures = 0;  // The load is what was asked for, however the cluster fares.
-    if (const net::TlsFiles& tls = options_.tls; !tls.ca.empty())
+    if (const net::TlsFiles& tls = options_.tls; asks_for_tls(tls))
       client.tls = kv::TlsOptions{tls.cert, tls.key, tls.ca};
     client.calls_max = 10'000'000;  // kvbench bounds them itself
     return std::make_unique<CallDriver>(

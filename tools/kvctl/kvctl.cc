@@ -241,7 +241,8 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   if (auto error = parse_endpoints(settings.text("endpoints"), endpoints)) {
     return fail(verb.usage_status, settings.where("endpoints") + ": " + *error);
   }
-  if (auto error = secure_endpoints(settings, endpoints)) return fail(verb.usage_status, *error);
+  if (auto error = asks_nodes(verb) ? secure_endpoints(settings, endpoints) : std::nullopt)
+    return fail(verb.usage_status, *error);
   std::string token;
   if (auto error = asks_nodes(verb) ? read_token(settings, token) : std::nullopt)
     return fail(verb.usage_status, *error);

@@ -63,6 +63,10 @@ Endpoint reached_like(Endpoint model, const Endpoint& address) {
   model.host = address.host;
   model.port = address.port;
   model.path.clear();
+  if (model.tls_beyond_loopback && !model.is_loopback()) {
+    model.https = true;
+    model.tls = model.tls_beyond_loopback;
+  }
   entrust(model, std::string(model.token));
   return model;
 }

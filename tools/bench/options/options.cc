@@ -64,7 +64,7 @@ Wrong read_credentials(const Settings& settings, Options& options) {
     for (Endpoint& endpoint : *list) entrust(endpoint, options.token);
   for (const std::string& address : options.native) {
     auto door = parse_endpoint(address);
-    if (door && options.tls.ca.empty()) entrust(*door, options.token);
+    if (door && !asks_for_tls(options.tls)) entrust(*door, options.token);
   }
   return std::nullopt;
 }

@@ -24,7 +24,7 @@ struct Options {
   std::vector<Endpoint> endpoints;  // over HTTP
   std::vector<std::string> native;  // or native doors, "host:port"
   bool sessions = false;            // there: writes that may be sent again
-  net::TlsFiles tls;                // With a CA the native door is spoken to by TLS.
+  net::TlsFiles tls;                // With any of them, the native port is reached by TLS.
   std::string token;                // for the native door; each HTTP endpoint has its own copy
   std::vector<Endpoint> watch;      // looked at by HTTP; empty: `endpoints`
   Headers headers;                  // for `endpoints`

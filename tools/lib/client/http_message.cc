@@ -46,6 +46,11 @@ std::optional<Endpoint> parse_url(std::string_view text) {
 
 }  // namespace
 
+bool Endpoint::is_loopback() const {
+  return host == "localhost" || host == "::1" ||
+         (host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos);
+}
+
 std::string Endpoint::authority() const {
   const std::string name = host.find(':') == std::string::npos ? host : "[" + host + "]";
   return name + ":" + std::to_string(port);
@@ -72,11 +77,15 @@ std::optional<Endpoint> parse_endpoint(std::string_view text) {
     if (has) text.remove_prefix(scheme.size());
     return has;
   };
-  const bool https = !takes("http://") && takes("https://");
+  const bool http = takes("http://");
+  const bool https = !http && takes("https://");
   if (text.ends_with('/')) text.remove_suffix(1);
   auto address = net::parse_dialable(text);
   if (!address || address->host.find('@') != std::string::npos) return std::nullopt;
-  return Endpoint{std::move(address->host), address->port, https};
+  return Endpoint{.host = std::move(address->host),
+                  .port = address->port,
+                  .https = https,
+                  .names_scheme = http || https};
 }
 
 std::optional<std::string> parse_endpoints(std::string_view text,

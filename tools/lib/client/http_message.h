@@ -29,7 +29,12 @@ struct Endpoint {
   /// Further fields of every request, which may hold secrets.
   std::vector<std::pair<std::string, std::string>> fields{};
   std::string host_field{};  // if Host is to differ from the address
+  bool names_scheme = false;
+  /// Set on a plain endpoint on loopback if the user has asked for TLS. The other nodes that it
+  /// tells of are then reached with this context, unless they are on loopback too.
+  std::shared_ptr<net::TlsContext> tls_beyond_loopback{};
 
+  [[nodiscard]] bool is_loopback() const;
   [[nodiscard]] std::string authority() const;  // host:port
   [[nodiscard]] std::string url() const;
   [[nodiscard]] std::string named_host() const;  // the value of Host

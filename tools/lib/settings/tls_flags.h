@@ -14,7 +14,12 @@ namespace cairn::tools {
 [[nodiscard]] std::vector<Setting> tls_flags();
 /// Returns the files that they name.
 [[nodiscard]] net::TlsFiles tls_files(const Settings& settings);
-/// Gives the https:// endpoints their TLS context. Returns what is wrong with the files, if any.
+[[nodiscard]] inline bool asks_for_tls(const net::TlsFiles& files) {
+  return !files.ca.empty() || !files.cert.empty();
+}
+/// Gives the https:// endpoints their TLS context. With a CA or a certificate, nothing may leave
+/// the machine in clear text: there a bare endpoint means https://, and http:// is refused. Returns
+/// what is wrong with the endpoints or the files, if anything.
 [[nodiscard]] std::optional<std::string> secure_endpoints(const Settings& settings,
                                                           std::vector<Endpoint>& endpoints);
 

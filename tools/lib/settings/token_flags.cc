@@ -60,12 +60,6 @@ bool is_token_given_itself(const Settings& settings) {
          (!settings.text("token").empty() && !is_given_as_flag(settings, "token-file"));
 }
 
-bool stays_on_this_machine(const Endpoint& endpoint) {
-  const std::string& host = endpoint.host;
-  return host == "localhost" || host == "::1" ||
-         (host.starts_with("127.") && host.find_first_not_of("0123456789.") == std::string::npos);
-}
-
 }  // namespace
 
 std::vector<Setting> token_flags() {
@@ -106,8 +100,7 @@ std::function<std::string()> token_rereader(const Settings& settings) {
 void entrust(Endpoint& endpoint, const std::string& token) {
   static std::atomic<bool> warned{false};
   endpoint.token = token;
-  if (token.empty() || endpoint.https || stays_on_this_machine(endpoint) || warned.exchange(true))
-    return;
+  if (token.empty() || endpoint.https || endpoint.is_loopback() || warned.exchange(true)) return;
   say("warning: the token goes to " + endpoint.authority() +
       " without TLS, so anybody on the way can read it");
 }
