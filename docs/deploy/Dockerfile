@@ -1,5 +1,5 @@
 # docker build -f docs/deploy/Dockerfile -t cairn .
-# docker run -d --name cairn --stop-timeout 45 -p 127.0.0.1:8001:8001 -v cairn:/var/lib/cairn cairn
+# docker run -d --name cairn --stop-timeout 45 -p 127.0.0.1:8001:8001 -e CAIRN_INSECURE=true -v cairn:/var/lib/cairn cairn
 
 FROM debian:12 AS build
 WORKDIR /src

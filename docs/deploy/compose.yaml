@@ -14,7 +14,7 @@ x-node: &node
   environment:
     CAIRN_CLUSTER: 1=cairn1:9001,2=cairn2:9001,3=cairn3:9001
     CAIRN_MEMORY: 256MiB
-    CAIRN_INSECURE: "true"    # no TLS, so the ports are published only on loopback
+    CAIRN_INSECURE: "true"    # no TLS and no access control, so the ports are published only on loopback
 
 services:
   cairn1:

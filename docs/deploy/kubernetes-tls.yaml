@@ -1,5 +1,6 @@
 # Turns TLS on in the StatefulSet of kubernetes.yaml. docs/deploying.md shows how to make the
-# Secret cairn-tls.
+# Secret cairn-tls. Turn access control on first, or clients without a certificate are refused.
+# kubectl exec cairn-0 -- kvctl auth init
 # kubectl patch statefulset cairn --patch-file docs/deploy/kubernetes-tls.yaml
 spec:
   template:

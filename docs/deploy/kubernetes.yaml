@@ -99,6 +99,7 @@ spec:
                 cairn,cairn.$(POD_NAMESPACE),cairn.$(POD_NAMESPACE).svc,$(DOMAIN),\
                 $(POD_NAME),$(POD_NAME).cairn,$(POD_NAME).cairn.$(POD_NAMESPACE),\
                 $(POD_NAME).cairn.$(POD_NAMESPACE).svc"
+            # Until kvctl auth init, every pod that can connect may do everything.
             # Without kubernetes-tls.yaml, let a network policy admit only these pods to port 9001.
             - {name: CAIRN_INSECURE, value: "true"}
           ports:

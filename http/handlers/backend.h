@@ -47,7 +47,8 @@ class Backend {
   virtual void run_on_loop(const std::function<void()>& task) { task(); }
 
   /// Returns the same store with the rights of whoever `credentials` name. This one outlives it.
-  [[nodiscard]] virtual std::shared_ptr<Backend> as(const kv::Credentials& credentials) = 0;
+  [[nodiscard]] virtual std::shared_ptr<Backend> as(const kv::Credentials& credentials,
+                                                    bool is_stranger) = 0;
   /// Returns the same store and rights for calls within a trace, or null if it records no traces.
   [[nodiscard]] virtual std::shared_ptr<Backend> traced(const kv::TraceParent& /*parent*/) {
     return nullptr;

@@ -7,6 +7,7 @@
 
 #include "http/routing/params.h"
 #include "kv/store/host/store_loop.h"
+#include "net/stream/strangers.h"
 #include "net/tls/tls_session.h"
 
 namespace cairn::http {
@@ -29,9 +30,10 @@ kv::Credentials credentials_of(const net::Stream& stream) {
 
 }  // namespace
 
-Guest::Guest(const HandlerContext& server, kv::Credentials credentials,
+Guest::Guest(const HandlerContext& server, kv::Credentials credentials, bool is_stranger,
              std::shared_ptr<Backend> backend, const kv::TraceParent& trace)
     : credentials_(std::move(credentials)),
+      is_stranger_(is_stranger),
       backend_(std::move(backend)),
       trace_(trace),
       context_{*backend_,
@@ -54,7 +56,8 @@ std::shared_ptr<Guest> Guest::showing(const kv::Secret& token, std::shared_ptr<G
   if (last && is_same_token(last->credentials_.token.reveal(), token.reveal())) return last;
   kv::Credentials shown = last ? last->credentials_ : credentials_of(stream);
   shown.token = token;
-  return std::make_shared<Guest>(server, shown, server.backend.as(shown));
+  const bool stranger = last ? last->is_stranger_ : net::is_stranger(stream.socket(), stream.tls());
+  return std::make_shared<Guest>(server, shown, stranger, server.backend.as(shown, stranger));
 }
 
 std::shared_ptr<Guest> Guest::making(const Call& call, const std::shared_ptr<Guest>& guest,
@@ -63,7 +66,8 @@ std::shared_ptr<Guest> Guest::making(const Call& call, const std::shared_ptr<Gue
   const kv::Revision named = parse_revision(*call.fields.min_revision).value_or(0);
   std::shared_ptr<Backend> backend = guest->backend_->on_terms({.min_revision = named});
   if (!backend) return guest;
-  return std::make_shared<Guest>(server, guest->credentials_, std::move(backend), guest->trace_);
+  return std::make_shared<Guest>(server, guest->credentials_, guest->is_stranger_,
+                                 std::move(backend), guest->trace_);
 }
 
 std::shared_ptr<Guest> Guest::traced(const kv::TraceParent& parent, std::shared_ptr<Guest> last,
@@ -71,7 +75,8 @@ std::shared_ptr<Guest> Guest::traced(const kv::TraceParent& parent, std::shared_
   if (parent == last->trace_) return last;
   std::shared_ptr<Backend> backend = last->backend_->traced(parent);
   if (!backend) return last;
-  return std::make_shared<Guest>(server, last->credentials_, std::move(backend), parent);
+  return std::make_shared<Guest>(server, last->credentials_, last->is_stranger_, std::move(backend),
+                                 parent);
 }
 
 }  // namespace cairn::http

@@ -14,8 +14,8 @@ namespace cairn::http {
 class Guest {
  public:
   /// `server` is the server's own context, and `backend` has the rights of `credentials`.
-  Guest(const HandlerContext& server, kv::Credentials credentials, std::shared_ptr<Backend> backend,
-        const kv::TraceParent& trace = {});
+  Guest(const HandlerContext& server, kv::Credentials credentials, bool is_stranger,
+        std::shared_ptr<Backend> backend, const kv::TraceParent& trace = {});
 
   /// Returns the guest who shows `token` on this connection. That is `last` if the token is the
   /// same, so a kept connection has its token looked up once. A proxy may send each request of a
@@ -35,12 +35,15 @@ class Guest {
 
   [[nodiscard]] HandlerContext& context() { return context_; }
   [[nodiscard]] const std::string& address() const { return credentials_.address; }
+  /// See net::is_stranger().
+  [[nodiscard]] bool is_stranger() const { return is_stranger_; }
   /// Returns a number that is the same for all tokens and certificates of one user. Credentials
   /// that name no user count by themselves, and showing none gives 0.
   [[nodiscard]] std::uint64_t identity() const;
 
  private:
   const kv::Credentials credentials_;
+  const bool is_stranger_;
   const std::shared_ptr<Backend> backend_;
   const kv::TraceParent trace_;
   HandlerContext context_;

@@ -25,8 +25,8 @@ class StoreBackend : public Backend {
   std::shared_ptr<net::TlsContext> tls() const override { return kv::client_tls_of(store_); }
   kv::Result<std::vector<std::shared_ptr<Backend>>> on_io_threads(std::size_t count) override;
   void run_on_loop(const std::function<void()>& task) override { kv::run_on_loop(store_, task); }
-  std::shared_ptr<Backend> as(const kv::Credentials& credentials) override {
-    return with_handle(kv::server_guest(store_, credentials));
+  std::shared_ptr<Backend> as(const kv::Credentials& credentials, bool is_stranger) override {
+    return with_handle(kv::server_guest(store_, credentials, is_stranger));
   }
   std::shared_ptr<Backend> traced(const kv::TraceParent& parent) override {
     return with_handle(store_.traced(parent));

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "kv/native_protocol/door_server.h"
+#include "net/stream/strangers.h"
 #include "net/tls/tls_session.h"
 
 namespace cairn::kv::door {
@@ -93,12 +94,15 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
   answer.idle_timeout_ms = static_cast<std::uint32_t>(limits.idle_timeout.count());
   Credentials shown{.token = hello->token, .address = stream_->socket().remote_address().host()};
   if (stream_->tls() != nullptr) shown.certificate_name = stream_->tls()->peer_common_name();
-  caller_.login = std::make_shared<Login>(std::move(shown));
+  caller_.login = std::make_shared<Login>(
+      std::move(shown),
+      !server_->trusts_network() && net::is_stranger(stream_->socket(), stream_->tls()));
   const std::optional<Error> refusal = server_->refuses_hello_of(caller_);
   owes_map_ = map_hidden_ = refusal.has_value();
   if (!refusal) answer.map = server_->map_for(protocol_);
   // Too many wrong tokens from one address are answered kOverloaded.
-  if (refusal && (refusal->code == Errc::kUnauthenticated || refusal->code == Errc::kOverloaded))
+  if (refusal && (refusal->code == Errc::kUnauthenticated || refusal->code == Errc::kForbidden ||
+                  refusal->code == Errc::kOverloaded))
     answer.refusal = refusal;
   encode(answer, envelope(), stream_->out());
   stream_->flush_soon();

@@ -54,6 +54,7 @@ class DoorServer {
   [[nodiscard]] const ClientDoorLimits& limits() const { return options_.client_limits; }
   [[nodiscard]] net::AsioLoop& loop() { return *seams_.loop; }
   [[nodiscard]] const std::shared_ptr<net::ConnectionHost>& host() const { return host_; }
+  [[nodiscard]] bool trusts_network() const { return options_.insecure; }
   [[nodiscard]] DoorMetrics& metrics() { return metrics_; }
   /// At most one of the host's rounds old.
   [[nodiscard]] const ClusterMap& map() const { return map_; }

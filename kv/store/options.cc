@@ -192,17 +192,18 @@ bool valid_zone(std::string_view zone) {
          });
 }
 
-std::string open_ports_warning(const Options& options) {
-  if (options.insecure || options.client_tls.given()) return {};
-  std::string ports;
-  for (const auto& [name, listen] :
-       {std::pair{"HTTP at ", &options.http}, {"etcd's API at ", &options.etcd}})
+std::vector<std::string> open_port_warnings(const Options& options) {
+  std::vector<std::string> warnings;
+  if (options.insecure || options.require_client_certificate) return warnings;
+  for (const auto& [flag, listen] : {std::pair{"--http ", &options.http},
+                                     {"--etcd ", &options.etcd},
+                                     {"--client ", &options.client}})
     if (const auto address = net::parse_dialable(*listen); address && !is_loopback(address->host))
-      ports.append(ports.empty() ? "" : " and ").append(name).append(*listen);
-  if (ports.empty()) return {};
-  return "it serves " + ports +
-         " without TLS or access control, so whoever can connect may do everything: use "
-         "--tls-cert or kvctl auth init, or say with --insecure that you trust the network";
+      warnings.push_back(flag + *listen +
+                         " refuses other machines while access control is off, unless they show a "
+                         "certificate: run kvctl auth init on a node, or say with --insecure that "
+                         "you trust the network");
+  return warnings;
 }
 
 std::string OptionRange::text() const {

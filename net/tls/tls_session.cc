@@ -255,6 +255,10 @@ bool TlsSession::peer_speaks_for(std::uint64_t node, const std::string& host) co
   return shown != nullptr && names_host(shown, host) && may_speak_for(shown, node);
 }
 
+bool TlsSession::peer_is_verified() const {
+  return established_ && SSL_get0_peer_certificate(ssl_) != nullptr;
+}
+
 std::string TlsSession::peer_common_name() const {
   const X509* const shown = established_ ? SSL_get0_peer_certificate(ssl_) : nullptr;
   if (shown == nullptr) return {};

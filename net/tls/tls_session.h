@@ -61,6 +61,8 @@ class TlsSession {
   /// Says whether the certificate names this host and, since several nodes may share a host, no
   /// other node's id.
   [[nodiscard]] bool peer_speaks_for(std::uint64_t node, const std::string& host) const;
+  /// Says whether the other end has shown a certificate, which the handshake has then verified.
+  [[nodiscard]] bool peer_is_verified() const;
   /// Returns the subject's common name, or an empty string unless there is a certificate with
   /// exactly one.
   [[nodiscard]] std::string peer_common_name() const;

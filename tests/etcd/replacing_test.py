@@ -194,6 +194,9 @@ class Advice(unittest.TestCase):
         self.assertGreater(len(names), 50)
         others = {"ETCDCTL_API": "3", "ETCD_SERVICE_HOST": "10.0.0.1", "ETCD_PORT": "tcp://a:1"}
         variables = dict.fromkeys(names, "hunter2") | others
+        said = self.said("--etcd", "127.0.0.1:2379", "--check-config", **variables)
+        self.assertNotIn("hunter2", said)
+        variables |= dict.fromkeys(re.findall(r"ETCD_\w+", said), "")
         said = self.said("--etcd", "127.0.0.1:2379", "--check-config", status=0, **variables)
         self.assertCountEqual(re.findall(r"the variable (\w+)", said), names)
         self.assertNotIn("hunter2", said)
@@ -202,10 +205,31 @@ class Advice(unittest.TestCase):
         self.assertLessEqual(set(re.findall(r"--[a-z-]+", said)), own)
         self.assertNotIn("ETCD", self.said("--check-config", status=0, **variables))
 
+    def test_a_variable_that_asks_for_protection_stops_a_node_that_lacks_it(self):
+        self.said("cert", "ca", program="kvctl", status=0)
+        self.said("cert", "node", "1=127.0.0.1", program="kvctl", status=0)
+        node = ("--etcd", "127.0.0.1:2379", "--id", "1", "--peer", "127.0.0.1:9001")
+        tls = "--tls-cert=certs/node1.pem --tls-key=certs/node1.key --tls-ca=certs/ca.pem".split()
+        for name, value, flag, more in (
+                ("CERT_FILE", "a.pem", "tls-cert", tls), ("AUTO_TLS", "true", "tls-cert", tls),
+                ("LISTEN_CLIENT_URLS", "http://a:1,https://a:2", "tls-cert", tls),
+                ("TRUSTED_CA_FILE", "a.pem", "tls-ca", tls),
+                ("CLIENT_CERT_AUTH", "1", "require-client-cert", [*tls, "--require-client-cert"]),
+                ("PEER_AUTO_TLS", "true", "peer-tls-cert", tls),
+                ("INITIAL_CLUSTER", "a=https://a:2380", "peer-tls-cert", tls),
+                ("ROOT_PASSWORD", "false", "admin-token-to", ["--admin-token-to=token"])):
+            variable = {f"ETCD_{name}": value}
+            for check in (["--check-config"], []):
+                self.assertIn(f"ETCD_{name} (use --{flag} ", self.said(*node, *check, **variable))
+            self.said(*node, *more, "--check-config", status=0, **variable)
+        self.said(*node, *tls, "--check-config", ETCD_CLIENT_CERT_AUTH="true")
+        self.said(*node, "--check-config", status=0, ETCD_AUTO_TLS="False", ETCD_CERT_FILE="",
+                  ETCD_CLIENT_CERT_AUTH="0", ETCD_LISTEN_CLIENT_URLS="http://a:1")
+
     def test_a_node_logs_them_when_it_starts(self):
-        self.enterContext(unittest.mock.patch.dict(os.environ, ETCD_CERT_FILE="a.pem"))
+        self.enterContext(unittest.mock.patch.dict(os.environ, ETCD_NAME="one"))
         with CairnCluster(1) as cluster:
-            self.assertRegex(cluster.nodes[0].log_text(), "ETCD_CERT_FILE .* --tls-cert")
+            self.assertRegex(cluster.nodes[0].log_text(), "ETCD_NAME .* --id")
 
     def test_flags_and_commands_get_a_pointer(self):
         said = self.said("--data-dir", "d", "--name=one", "-listen-client-urls", "http://a:2379")

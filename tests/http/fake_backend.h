@@ -19,7 +19,7 @@ class FakeBackend final : public Backend {
   explicit FakeBackend(net::AsioLoop& loop) : loop_(loop) {}
 
   // It has no access control: tests/kv/rights tries the routes with a real store.
-  std::shared_ptr<Backend> as(const kv::Credentials&) override {
+  std::shared_ptr<Backend> as(const kv::Credentials&, bool) override {
     return {std::shared_ptr<void>(), this};
   }
   kv::Result<void> permits(kv::Permission) const override { return {}; }

@@ -68,6 +68,9 @@ process_test(status_causes storage/stalls_test.py Status LABELS process TIMEOUT 
 process_test(stalls storage/stalls_test.py Stalls Absences LABELS full TIMEOUT 900)
 process_test(slow_start storage/slow_start_test.py LABELS full TIMEOUT 900)
 process_test(broken_links clusters/broken_links_test.py LABELS full TIMEOUT 900)
+if(CAIRN_HAS_ETCD)
+  process_test(strangers access/strangers_test.py LABELS foreign)
+endif()
 # Slow name servers and vanished clients take their real time.
 process_test(names clusters/names_test.py SlowNames Addresses LABELS foreign)
 process_test(vanished_clients clusters/names_test.py VanishedClients LABELS full)

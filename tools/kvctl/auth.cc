@@ -177,6 +177,12 @@ AuthAnswer with_ttl(const Context& context, AuthAnswer body) {
   return body;
 }
 
+int turn_off_access_control(const Context& context, const AuthWords& /*words*/) {
+  say("without access control, nodes refuse other machines, unless those show a certificate or the "
+      "nodes have --insecure; to let them in again, run kvctl auth init on a node");
+  return ask_auth(context, "POST", "disable", {}, show_auth_status);
+}
+
 /// Roles may be separate words, or have commas between them.
 int change_user(const Context& context, const AuthWords& words, const char* method,
                 const char* member) {
@@ -288,7 +294,7 @@ std::vector<AuthCommand> auth_commands() {
   std::vector<AuthCommand> all{{"init", "[--ttl TIME]", 0, 0, turn_on_access_control},
                                {"status", "", 0, 0, plain("GET", "status", show_auth_status)},
                                {"whoami", "", 0, 0, plain("GET", "whoami", show_identity)},
-                               {"disable", "", 0, 0, plain("POST", "disable", show_auth_status)}};
+                               {"disable", "", 0, 0, turn_off_access_control}};
   add_named_commands(all, "role", show_roles, change_role);
   add_named_commands(all, "user", show_users, change_user);
   all.insert(all.end(), {{"token list", "[USER]", 0, 1,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
+#include <initializer_list>
 #include <optional>
 #include <sstream>
 #include <string_view>
@@ -45,6 +46,7 @@ constexpr EtcdSetting kEtcdSettings[] = {
     {"cert-file", "tls-cert"},
     {"key-file", "tls-key"},
     {"trusted-ca-file", "tls-ca"},
+    {"ca-file", "tls-ca"},
     {"client-cert-auth", "require-client-cert"},
     {"client-crl-file", "tls-ca", ", whose file may hold revocation lists"},
     {"client-transport-security", "tls-cert", ", --tls-key and --tls-ca"},
@@ -52,6 +54,7 @@ constexpr EtcdSetting kEtcdSettings[] = {
     {"peer-cert-file", "peer-tls-cert"},
     {"peer-key-file", "peer-tls-key"},
     {"peer-trusted-ca-file", "peer-tls-ca"},
+    {"peer-ca-file", "peer-tls-ca"},
     {"peer-client-cert-auth", "peer-tls-ca", "; with TLS, peers always show certificates"},
     {"peer-crl-file", "peer-tls-ca", ", whose file may hold revocation lists"},
     {"peer-transport-security", "peer-tls-cert", ", --peer-tls-key and --peer-tls-ca"},
@@ -59,7 +62,7 @@ constexpr EtcdSetting kEtcdSettings[] = {
     {"host-whitelist", "allow-host"},
     {"cors", "allow-origin", ", for the HTTP port"},
     {"auth-token*", nullptr, ": kvctl auth manages users and tokens"},
-    {"root-password", "admin-token-to", ", which turns access control on"},
+    {"root-password*", "admin-token-to", ", which turns access control on"},
     {"heartbeat-interval", "heartbeat", ", with a unit as in 100ms"},
     {"election-timeout", "election-timeout", ", with a unit as in 1000ms"},
     {"auto-compaction-*", "history", " and --watch-window"},
@@ -107,6 +110,13 @@ std::string etcd_flag_form(std::string_view name) {
   return flag;
 }
 
+std::string variable_of_flag(std::string_view flag) {
+  std::string variable = "CAIRN_";
+  for (const char c : flag)
+    variable += c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return variable;
+}
+
 /// Returns what to use in place of a flag, a key or a variable, or nothing if it is not etcd's.
 std::optional<std::string> advice_on_etcd_setting(std::string_view name) {
   const std::string flag = etcd_flag_form(name);
@@ -119,11 +129,7 @@ std::optional<std::string> advice_on_etcd_setting(std::string_view name) {
   if (row == std::end(kEtcdSettings)) return std::nullopt;
   if (row->flag == nullptr) return kNoSuchSetting + std::string(row->remark);
   std::string advice = std::string("use --") + row->flag;
-  if (name.starts_with(kEtcdVariablePrefix)) {
-    advice += " or CAIRN_";
-    for (const char c : std::string_view(row->flag))
-      advice += c == '-' ? '_' : static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  }
+  if (name.starts_with(kEtcdVariablePrefix)) advice += " or " + variable_of_flag(row->flag);
   return advice + row->remark;
 }
 
@@ -176,7 +182,55 @@ std::string hints_on_etcd_file(const Settings& settings, const std::string& path
   return hints;
 }
 
+/// Returns Cairn's flag for the protection that a variable asks for and the node lacks, or null.
+const char* missing_protection(const KvdOptions& options, const std::string& setting,
+                               const std::string& value) {
+  const auto is_one_of = [](std::string_view word, std::initializer_list<std::string_view> words) {
+    return std::ranges::count(words, word) > 0;
+  };
+  const kv::Options& store = options.store;
+  if (setting.starts_with("root-password"))
+    return !value.empty() && options.admin_token_to.empty() ? "admin-token-to" : nullptr;
+  const std::string plain = etcd_flag_form(value);
+  if (is_one_of(plain, {"", "false", "f", "0", "no", "off"})) return nullptr;
+  const bool names_tls_url =
+      (setting.ends_with("-urls") || setting == "initial-cluster") &&
+      (plain.find("https://") != std::string::npos || plain.find("unixs://") != std::string::npos);
+  const bool of_peers = setting.find("peer-") != std::string::npos || setting == "initial-cluster";
+  const std::string_view what =
+      std::string_view(setting).substr(setting.starts_with("peer-") ? 5 : 0);
+  const bool asks_for_tls = names_tls_url || is_one_of(what, {"cert-file", "key-file", "auto-tls"});
+  const bool asks_for_ca =
+      is_one_of(what, {"trusted-ca-file", "ca-file", "client-crl-file", "crl-file"});
+  const bool asks_for_certificates = what == "client-cert-auth";
+  if (of_peers) {
+    const bool is_plain = !store.peer.empty() && !store.peer_tls.given();
+    return is_plain && (asks_for_tls || asks_for_ca || asks_for_certificates) ? "peer-tls-cert"
+                                                                              : nullptr;
+  }
+  if (asks_for_tls && !store.client_tls.given()) return "tls-cert";
+  if (asks_for_ca && store.client_tls.ca.empty()) return "tls-ca";
+  return asks_for_certificates && !store.require_client_certificate ? "require-client-cert"
+                                                                    : nullptr;
+}
+
 }  // namespace
+
+std::optional<std::string> unmet_etcd_protection(const KvdOptions& options,
+                                                 const std::vector<std::string>& environment) {
+  std::string unmet;
+  for (const std::string& entry : environment) {
+    const std::size_t equals = entry.find('=');
+    if (!entry.starts_with(kEtcdVariablePrefix) || equals == std::string::npos) continue;
+    const std::string name = entry.substr(0, equals);
+    if (const char* flag =
+            missing_protection(options, etcd_flag_form(name), entry.substr(equals + 1)))
+      add_etcd_hint(unmet, name, "use --" + std::string(flag) + " or " + variable_of_flag(flag));
+  }
+  if (options.store.etcd.empty() || unmet.empty()) return std::nullopt;
+  return "etcd's variables ask for protection, but set nothing here: " + unmet +
+         "; give those settings, or unset the variables";
+}
 
 std::string with_etcd_hints(std::string error, const Settings& settings,
                             const std::vector<std::string>& arguments) {

@@ -1,10 +1,12 @@
 // kvd takes none of etcd's settings. Whoever gives it one is told Cairn's setting for it.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "cairn/kv/options.h"
+#include "tools/kvd/kvd.h"
 #include "tools/lib/settings/settings.h"
 
 namespace cairn::tools {
@@ -17,5 +19,9 @@ namespace cairn::tools {
 /// variables. `environment` has entries "NAME=VALUE". No warning repeats a value.
 [[nodiscard]] std::vector<std::string> etcd_warnings(const kv::Options& store,
                                                      const std::vector<std::string>& environment);
+/// With --etcd, returns an error if etcd's variables ask for TLS, certificates or a password, and
+/// Cairn's setting for that is not given. It repeats no value.
+[[nodiscard]] std::optional<std::string> unmet_etcd_protection(
+    const KvdOptions& options, const std::vector<std::string>& environment);
 
 }  // namespace cairn::tools

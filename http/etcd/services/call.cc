@@ -101,6 +101,10 @@ wire::Status Call::status_of(const kv::Error& error) const {
   using kv::Errc;
   if (error.committed == kv::Committed::kUnknown) return wire::errors::kTimedOut;
   if (error.code == Errc::kUnauthenticated && !shows_token_) return wire::errors::kUserEmpty;
+  // Only while access control is off is a caller forbidden without being a user. etcd has no such
+  // error, and its own words would hide the next step.
+  if (error.code == Errc::kForbidden && guest_->is_stranger() && store().user() == 0)
+    return {wire::Code::kPermissionDenied, "cairn: " + error.message()};
   if (error.code == Errc::kNoLeader && streams()) return wire::errors::kTimedOut;
   for (const auto& [code, known] : kKnownErrors)
     if (code == error.code) return known;

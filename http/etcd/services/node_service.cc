@@ -154,7 +154,8 @@ void serve_move_leader(const CallPtr& call, wire::MoveLeaderRequest&& request) {
 void serve_authenticate(const CallPtr& call, wire::AuthenticateRequest&& request) {
   const kv::Secret token = request.password;
   const auto claimant = call->context().backend().as(
-      {.token = token, .address = call->guest().address(), .user = std::move(request.name)});
+      {.token = token, .address = call->guest().address(), .user = std::move(request.name)},
+      call->guest().is_stranger());
   claimant->request(
       kv::AuthRequest{.action = kv::AuthRequest::Action::kWhoAmI, .timeout = call->timeout()},
       [call, claimant, token](const kv::Result<kv::Reply>& reply) {

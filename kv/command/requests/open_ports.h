@@ -1,14 +1,15 @@
-// The warning about HTTP and etcd ports that anybody on the network may use.
+// The warnings about ports that refuse other machines until access control is on.
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "cairn/kv/options.h"
 
 namespace cairn::kv {
 
-/// Returns the warning to give while access control is off. It is empty if these ports are on
-/// loopback or speak TLS, and with Options::insecure.
-[[nodiscard]] std::string open_ports_warning(const Options& options);
+/// Returns a warning for each port for clients that listens beyond loopback. There are none with
+/// Options::insecure, or if every client must show a certificate.
+[[nodiscard]] std::vector<std::string> open_port_warnings(const Options& options);
 
 }  // namespace cairn::kv

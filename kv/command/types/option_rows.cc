@@ -44,7 +44,8 @@ OptionRows identity_rows(Options& o) {
      "replicas of each partition of a new cluster; all nodes if there are fewer. Later: "
      "kvctl replicas"},
     {"insecure", &o.insecure, {}, "insecure",
-     "allow a peer or client port beyond loopback without TLS"},
+     "trust the network: serve other machines without access control, and allow a peer or client "
+     "port beyond loopback without TLS"},
   };
 }
 

@@ -16,9 +16,13 @@ struct Principal;
 /// for as long as a connection shows the same credentials, so that a token is hashed once and not
 /// for each request.
 struct Login {
-  explicit Login(Credentials shown) : credentials(std::move(shown)) {}
+  explicit Login(Credentials shown, bool stranger = false)
+      : credentials(std::move(shown)), is_stranger(stranger) {}
 
   const Credentials credentials;
+  /// The caller is refused while access control is off: see net::is_stranger(). It is never set
+  /// with Options::insecure.
+  const bool is_stranger;
   /// Caches the user that `credentials` resolve to. Only access checks on the event loop use it.
   std::shared_ptr<const Principal> principal;
 };
@@ -52,6 +56,7 @@ struct Caller {
 
   /// Says whether rights and limits apply to the caller.
   [[nodiscard]] bool is_outsider() const { return kind == Kind::kClient || kind == Kind::kGuest; }
+  [[nodiscard]] bool is_stranger() const { return login && login->is_stranger; }
 };
 
 }  // namespace cairn::kv

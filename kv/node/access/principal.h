@@ -12,6 +12,7 @@
 #include "cairn/kv/error.h"
 #include "kv/command/codec/policy.h"
 #include "kv/command/util/key_set.h"
+#include "kv/node/access/caller.h"
 
 namespace cairn::kv {
 
@@ -51,5 +52,7 @@ struct Principal {
 [[nodiscard]] bool is_administrator(const Policy& policy, const User& user);
 /// Returns kUnauthenticated with the reason, unless the status is kUnrestricted or kUser.
 [[nodiscard]] std::optional<Error> refuse_auth_status(AuthStatus status);
+/// Returns kForbidden for a stranger, to be given while access control is off. No token would help.
+[[nodiscard]] std::optional<Error> refuse_stranger(const Caller& who);
 
 }  // namespace cairn::kv

@@ -20,7 +20,7 @@ std::optional<Error> Rights::refuse(const Intent& what, const Caller& who) {
   const Principal& principal = *principal_of(who);
   if (is_public(what)) return std::nullopt;
   if (principal.unrestricted())
-    return principal.auth_revision == 0 && stand_in_ ? stand_in_(what, who) : std::nullopt;
+    return principal.auth_revision == 0 && stand_in_ ? stand_in_(what, who) : refuse_stranger(who);
   if (auto refused = refuse_auth_status(status_of(principal))) return refused;
   return refuse_needs(principal, what);
 }

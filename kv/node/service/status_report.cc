@@ -77,9 +77,10 @@ void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnin
 /// Warns of ports without access control. `stand_in` is checked too, because a node without a copy
 /// of the access policy may still know that its cluster has access control.
 void add_open_ports_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
-  std::string text = open_ports_warning(parts.runtime.options());
-  if (!text.empty() && !parts.access.copy.shared()->enabled &&
-      !parts.access.stand_in.refuse({.kind = Intent::Kind::kInspect}, {}))
+  if (parts.access.copy.shared()->enabled ||
+      parts.access.stand_in.refuse({.kind = Intent::Kind::kInspect}, {}))
+    return;
+  for (std::string& text : open_port_warnings(parts.runtime.options()))
     warnings.push_back({std::move(text)});
 }
 

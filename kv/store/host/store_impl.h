@@ -184,8 +184,10 @@ struct StoreAccess {
   [[nodiscard]] static const Store::Impl& impl(const Store& store) { return *store.impl_; }
   [[nodiscard]] static Host& host(const Store& store) { return *store.impl_->host; }
   [[nodiscard]] static const Caller& caller(const Store& store) { return store.impl_->who; }
-  [[nodiscard]] static Store server_guest(const Store& store, Credentials credentials) {
-    Store guest = store.as(std::move(credentials));
+  [[nodiscard]] static Store server_guest(const Store& store, std::shared_ptr<Login> login) {
+    Caller who{
+        .kind = Caller::Kind::kGuest, .login = std::move(login), .trace = caller(store).trace};
+    Store guest(std::make_shared<Store::Impl>(*store.impl_, std::move(who)));
     guest.impl_->is_counted = false;
     return guest;
   }

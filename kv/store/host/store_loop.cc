@@ -74,8 +74,10 @@ void catch_up(const Store& store, Revision written, Timeout timeout, std::functi
   StoreAccess::host(store).node().catch_up(written, timeout, deferred_if_borrowed(std::move(done)));
 }
 
-Store server_guest(const Store& store, Credentials credentials) {
-  return StoreAccess::server_guest(store, std::move(credentials));
+Store server_guest(const Store& store, Credentials credentials, bool is_stranger) {
+  return StoreAccess::server_guest(
+      store,
+      std::make_shared<Login>(std::move(credentials), is_stranger && !store.options().insecure));
 }
 
 Store on_terms(const Store& store, CallTerms terms) {

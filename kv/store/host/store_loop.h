@@ -57,7 +57,7 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 void catch_up(const Store& store, Revision written, Timeout timeout, std::function<void()> done);
 /// Returns a handle that acts with these credentials, like Store::as(), for a server's client. Its
 /// calls are left out of the metrics of the program's own calls, since the server counts them.
-[[nodiscard]] Store server_guest(const Store& store, Credentials credentials);
+[[nodiscard]] Store server_guest(const Store& store, Credentials credentials, bool is_stranger);
 /// Returns a handle for the same caller whose calls follow `terms`. Those are options for a
 /// protocol whose rules differ from the store's own. For example, they can refuse a reply with
 /// events that the user may not read, which the store would only filter.

@@ -34,6 +34,33 @@ struct Staff {
   Caller admin, ann, bob;
 };
 
+Caller from_another_machine(Secret token = {}) {
+  return {.kind = Caller::Kind::kGuest,
+          .login = std::make_shared<Login>(Credentials{std::move(token)}, true)};
+}
+
+TEST(Users, AnotherMachine_IsServedOnlyWhileAccessControlIsOn) {
+  GuardedStory story(1);
+  ASSERT_TRUE(story.up() && story.at_level());
+  EXPECT_THAT(story.put_as(from_another_machine(), 2, "k"), refused("forbidden", "auth init"));
+  const Secret token = story.as(stranger(), 1, AuthRequest{.action = AuthAction::kInit})->secret;
+  const Caller far = from_another_machine(token);
+  EXPECT_EQ(story.put_as(far, 3, "k"), "ok");
+
+  const auto watch = story.world.request(2, EventsRequest{.wait = seconds{60}}, far);
+  story.world.run_for(seconds{1});
+  EXPECT_EQ(told(story.as(far, 1, AuthRequest{.action = AuthAction::kDisable})), "ok");
+  EXPECT_THAT(told(story.finish(watch)), refused("forbidden", "auth init"));
+  EXPECT_THAT(story.get_as(far, 3, "k"), refused("forbidden", "auth init"));
+}
+
+TEST(Users, ANodeWithoutItsCluster_SendsAnotherMachinesTokenToOtherNodes) {
+  GuardedStory story(1);
+  ASSERT_TRUE(story.world.start(1));
+  EXPECT_THAT(story.get_as(from_another_machine("perhaps good"), 1, "k"), refused("no_leader"));
+  EXPECT_THAT(story.get_as(from_another_machine(), 1, "k"), refused("forbidden", "auth init"));
+}
+
 TEST(Users, AccessIsOffUntilInit_WhichOnlyOneCallerWins) {
   GuardedStory story(1, 3, 2);
   ASSERT_TRUE(story.up() && story.at_level());

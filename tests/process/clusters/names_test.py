@@ -260,7 +260,7 @@ class Addresses(Case):
         self.assertIn(f"{node.host}:{node.http_port} is in use", node.log_text())
         self.assertFalse(os.path.exists(node.data_dir))
 
-    def test_ports_that_are_open_to_all_are_warned_of(self):
+    def test_ports_that_refuse_other_machines_are_warned_of(self):
         cluster = self.cluster(1)
         node, = cluster.nodes
         node.flags = {"--peer": None, "--cluster": None, "--http": f"0.0.0.0:{node.http_port}"}
@@ -272,13 +272,13 @@ class Addresses(Case):
             node.flags["--insecure"] = insecure
             cluster.start()
             node.await_line("ready node=")
-            return "without TLS or access control" in node.log_text()
+            return "refuses other machines" in node.log_text()
         self.assertFalse(warns_after_start("true"))
         self.assertEqual(node.warnings(), "")
         self.assertTrue(warns_after_start("false"))
         status, said, _ = cluster.kvctl("status")
         self.assertEqual(status, 0)
-        self.assertIn(f"it serves HTTP at 0.0.0.0:{node.http_port} without TLS", said)
+        self.assertIn(f"--http 0.0.0.0:{node.http_port} refuses other machines", said)
         token = cluster.kvctl("auth", "init")[1].strip()
         self.assertFalse(warns_after_start("false"))
         self.assertEqual(node.warnings(Authorization=f"Bearer {token}"), "")

@@ -85,9 +85,13 @@ bool PolicyStandIn::last_policy_applies() const {
 std::optional<Error> PolicyStandIn::refuse(const Intent& what, const Caller& who) const {
   const bool is_about_node = concerns_only_the_node(what);
   if (!runtime_.options().awaits_access_control) {
-    if (!is_about_node || has_current_partition()) return std::nullopt;
-    if (!last_policy_applies() && !last_is_damaged_ && peers_with_access_control_.empty())
-      return std::nullopt;
+    if (!is_about_node && !who.is_stranger()) return std::nullopt;
+    // A stranger's token may be good in a cluster that this node has yet to hear from. So the
+    // refusal must be one after which the client tries another node.
+    const bool may_be_on = last_policy_applies() || last_is_damaged_ ||
+                           !peers_with_access_control_.empty() ||
+                           (who.is_stranger() && !who.login->credentials.token.empty());
+    if (!may_be_on || has_current_partition()) return refuse_stranger(who);
   }
   if (!who.login ||
       (who.login->credentials.token.empty() && who.login->credentials.certificate_name.empty()))

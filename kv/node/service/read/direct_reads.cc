@@ -195,7 +195,7 @@ class DirectReads::Reader {
           std::make_shared<Principal>(resolve_principal(*source.policy, who_.login->credentials));
     guest_ = known.get();
     // Leave callers with a token to the event loop: access control may be on, unknown to this node.
-    if (guest_->unrestricted()) return who_.login->credentials.token.empty();
+    if (guest_->unrestricted()) return who_.login->credentials.token.empty() && !who_.is_stranger();
     return guest_->status_at(source.cluster_clock->token_date_ms()) == AuthStatus::kUser;
   }
 
