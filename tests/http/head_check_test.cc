@@ -289,9 +289,9 @@ TEST_F(HeadCheck, Sizes_OverTheirCap_HaveTheirOwnCode) {
   EXPECT_EQ(code("GET /" + std::string(20'000, 'a')), "uri_too_long");  // before its end has come
 
   const std::size_t others = sizeof "Host: localhost\r\nX: \r\n" - 1;
-  EXPECT_EQ(code(head("X: " + std::string(8192 - others, 'a') + "\r\n")), "fine");
-  EXPECT_EQ(code(head("X: " + std::string(8193 - others, 'a') + "\r\n")), "header_too_large");
-  EXPECT_EQ(code("GET / HTTP/1.1\r\nX: " + std::string(9000, 'a')), "header_too_large");
+  EXPECT_EQ(code(head("X: " + std::string(32'768 - others, 'a') + "\r\n")), "fine");
+  EXPECT_EQ(code(head("X: " + std::string(32'769 - others, 'a') + "\r\n")), "header_too_large");
+  EXPECT_EQ(code("GET / HTTP/1.1\r\nX: " + std::string(33'000, 'a')), "header_too_large");
 
   std::string fields;
   for (int i = 0; i < 99; ++i) fields += "a:\r\n";

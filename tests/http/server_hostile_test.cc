@@ -59,7 +59,7 @@ TEST_F(Hostile, Chunked_GoodAndBad_AreToldApart) {
   EXPECT_EQ(c.ask(head + "3;x=y\r\nabd\r\n0\r\nX-Sum: 1\r\n\r\n").status, 200);
   EXPECT_EQ(c.ask(request("GET", "/v1/kv/a?raw")).body, "abd");
   EXPECT_EQ(code_of(ask(head + "3;x=\r\nabc\r\n0\r\n\r\n")), "bad_request");
-  EXPECT_EQ(code_of(ask(head + "3;" + std::string(9000, 'x'))), "header_too_large");
+  EXPECT_EQ(code_of(ask(head + "3;" + std::string(33'000, 'x'))), "header_too_large");
   EXPECT_EQ(code_of(ask(head + "3\r\nabc\r\n0\r\nHost: evil\r\n\r\n")), "bad_request");
   EXPECT_EQ(code_of(ask(head + "fffffff\r\n")), "too_large");
 }

@@ -20,7 +20,7 @@ class Answers(unittest.TestCase):
     def test_a_refused_head_gets_no_body(self):
         with Cluster(1, ["--head-timeout", "1s"]) as cluster:
             for rest, status in (("Host: other.example\r\n\r\n", 421), ("no field\r\n\r\n", 400),
-                                 ("Host: localhost\r\nX: " + "x" * 20_000 + "\r\n\r\n", 431),
+                                 ("Host: localhost\r\nX: " + "x" * 40_000 + "\r\n\r\n", 431),
                                  ("Host: local", 408)):
                 self.assert_only_get_has_a_body(cluster.nodes[0].http_port, rest, status)
 

@@ -61,10 +61,17 @@ class HostileInput(unittest.TestCase):
                      b"Content-Length: 0\r\n\r\n", 405)
         self.refused(b"GET /v1/kv/" + b"k" * 5000 + close, 400)
         self.refused(b"GET /v1/kv/" + b"k" * 20000 + close, 414)
-        self.refused(b"GET /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nX: " + b"y" * 9000 + b"\r\n\r\n",
-                     431)
+        self.refused(b"GET /v1/kv/a HTTP/1.1\r\nHost: localhost\r\nX: " + b"y" * 33000
+                     + b"\r\n\r\n", 431)
         self.refused(b"GET /v1/kv/a HTTP/1.1\r\nHost: evil.example\r\nConnection: close\r\n\r\n",
                      421)
+
+    def test_CookiesOfOtherPrograms_12KB_AreServed(self):
+        cookies = "; ".join(f"app{i}={'x' * 3000}" for i in range(4))
+        for path in ("/ui/", "/v1/cluster"):
+            head = f"GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"
+            answer = exchange(self.node.http_port, f"{head}Cookie: {cookies}\r\n\r\n".encode())
+            self.assertEqual(answer[:12], b"HTTP/1.1 200")
 
     def test_Value_OverLimit_TooLarge(self):
         # A slow machine may take more than one request's time for it.

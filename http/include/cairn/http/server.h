@@ -32,8 +32,9 @@ struct ServerOptions {
 
   /// A request's body, and so a value. Transactions have txn_body_bytes_max.
   std::size_t body_bytes_max = 1u << 20;
-  /// All header fields together, and how many.
-  std::size_t head_bytes_max = 8u << 10;
+  /// All header fields together, and how many. A browser sends the cookies of every program on the
+  /// same host, whatever its port.
+  std::size_t head_bytes_max = 32u << 10;
   std::size_t fields_max = 100;
   /// The request target.
   std::size_t target_bytes_max = 16u << 10;
