@@ -22,17 +22,20 @@ namespace {
 
 /// Replaces the flags of `kvctl restore` in an error message by the fields of RestoreOptions.
 Error naming_restore_options(Error error) {
-  constexpr std::pair<std::string_view, const char*> kNames[] = {{"--at ", "at "},
-                                                                 {"--at,", "at,"},
-                                                                 {"--cluster", "cluster"},
-                                                                 {"--data-dir", "data_dir"},
-                                                                 {"--end-locks", "end_locks"},
-                                                                 {"--id", "node_id"},
-                                                                 {"--history", "history"},
-                                                                 {"--allow-open", "allow_open"},
-                                                                 {"--leased", "leased_ttl"},
-                                                                 {"--up-to-hole", "up_to_hole"},
-                                                                 {"--partitions", "partitions"}};
+  constexpr std::pair<std::string_view, const char*> kNames[] = {
+      {"--at ", "at "},
+      {"--at,", "at,"},
+      {"--cluster", "cluster"},
+      {"--data-dir", "data_dir"},
+      {"--end-locks", "end_locks"},
+      {"--id", "node_id"},
+      {"--history", "history"},
+      {"--allow-open", "allow_open"},
+      {"--keep-tokens", "keep_tokens"},
+      {"--without-users", "without_users"},
+      {"--leased", "leased_ttl"},
+      {"--up-to-hole", "up_to_hole"},
+      {"--partitions", "partitions"}};
   for (const auto& [flag, field] : kNames)
     if (const std::size_t at = error.detail.find(flag);
         at == 0 || (at != std::string::npos && error.detail[at - 1] == ' '))

@@ -115,8 +115,7 @@ std::string tell_of_roll_forward(const kv::Restored& restored) {
     say("warning: keys whose leases the full backup lacks have a ttl instead, or what --leased "
         "says: " +
         std::to_string(keys));
-  say("users, tokens, quotas, settings, partitions and leases are those of the full backup, and "
-      "all locks are free");
+  say("users, tokens, quotas, settings, partitions, leases and locks are those of the full backup");
   say("ship the new cluster's backups to another folder, or the next restore needs --history");
   return "reached " + kv::dated_revision_text(restored.reached) + ": " +
          printable(restored.full_backup) + " and " + kv::count_text(restored.changes, "change") +

@@ -73,6 +73,7 @@ std::optional<std::string> read_restore_options(const Settings& settings,
   options.token = settings.text("token");
   options.revisions_past = settings.number("revisions-past");
   options.end_locks = settings.on("end-locks");
+  options.keep_tokens = settings.on("keep-tokens");
   options.without_users = settings.on("without-users");
   if (auto wrong = read_folder_options(settings, options)) return wrong;
   if (!settings.given("at")) return std::nullopt;
@@ -100,9 +101,9 @@ void tell_of_locks(const kv::Restored& restored, bool ended) {
   if (restored.locks_held > restored.lock_names.size())
     names += " and " + std::to_string(restored.locks_held - restored.lock_names.size()) + " more";
   if (ended) return say("these locks were held in the backup, and are free now: " + names);
-  say("warning: these locks go back to whoever held them when the backup was taken, even if they "
-      "have passed to others since: " +
-      names + ". To free them, restore every member again with --end-locks");
+  say("these locks were held in the backup, and stay taken for one ttl, since their holders may "
+      "still run: " +
+      names + ". To free them at once, restore every member again with --end-locks");
 }
 
 void tell_of_members() {
@@ -116,7 +117,7 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
   const std::string cluster = format_id(restored.cluster_id);
   const bool is_of_folder = !restored.full_backup.empty();
   const std::string reached = is_of_folder ? tell_of_roll_forward(restored) : "";
-  const bool ended = is_of_folder || context.settings.on("end-locks");
+  const bool ended = context.settings.on("end-locks");
   tell_of_locks(restored, ended);
   if (context.settings.given("at") && restored.partitions_here > 0 && restored.items == 0)
     say("warning: this node's partitions had no keys at that time; check --at");
@@ -240,7 +241,7 @@ Verb restore_verb() {
                  "tells apart two clusters restored from the same file to the same members"),
        switch_flag(
            "end-locks",
-           "free all locks and make their tokens stale; say it for every member or for none"),
+           "free held locks at once, not after one ttl; say it for every member or for none"),
        text_flag("at", "TIME",
                  "restore the keys of 2026-12-20T10:00:00Z, of 10m ago, or of a revision"),
        text_flag("history", "NAME", "which of a folder's histories to restore; verify lists them"),
@@ -250,6 +251,7 @@ Verb restore_verb() {
            "restore a folder although its backup lacks the access control that its changes had"),
        text_flag("leased", "skip|permanent|TTL",
                  "what becomes of keys whose lease is newer than a folder's full backup"),
+       switch_flag("keep-tokens", "keep the access tokens, even those revoked since the backup"),
        switch_flag("without-users", "leave out users and tokens, so that the copy refuses them"),
        number_flag("partitions", "N", "",
                    "the cluster changes to so many once it runs; the same for every member", 1,

@@ -62,7 +62,7 @@ class BackupFiller final : public BackupVisitor {
   }
   bool entry(std::uint32_t /*partition*/, std::string_view key, std::string_view value) override {
     if (target_ == nullptr) return true;
-    const auto kept = without_locks(key, value, revision_, scratch_);
+    const auto kept = with_tokens_stale(key, value, {.token = revision_}, scratch_);
     return !kept || note(installer_.add(key, *kept));
   }
   bool partition_end(std::uint32_t /*partition*/) override {

@@ -9,6 +9,7 @@
 #include "kv/command/codec/config_records.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/policy.h"
+#include "kv/command/util/count_text.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/engine/engine.h"
@@ -43,7 +44,7 @@ std::uint64_t incarnation_of(const RestoreOptions& options, const BackupHeader& 
     seed += '\n' + std::to_string(member.id) + '=' + member.peer;
   }
   // Members that differ in this have different states, and must not take each other for peers.
-  if (options.end_locks) seed += "\nend locks";
+  seed += options.end_locks ? "\nend locks" : "\nstale tokens";
   if (options.at != 0) seed += "\nat " + std::to_string(options.at);
   if (options.without_users) seed += "\nwithout users";
   if (options.partitions != 0) seed += "\npartitions " + std::to_string(options.partitions);
@@ -88,9 +89,8 @@ bool is_left_out(std::string_view key, const RestoreOptions& options) {
 /// Writes the partitions that belong here into an engine, as snapshots of the new cluster.
 class Installer final : public BackupVisitor {
  public:
-  /// `ending` is null unless the locks are to end.
   Installer(Engine& engine, const ClusterRecord& record, std::uint64_t self, Revision revision,
-            const LockCensus* ending, const Progress& progress, std::uint64_t total,
+            const LockCensus& locks, const Progress& progress, std::uint64_t total,
             const RestoreOptions& options, const LaterChanges* later)
       : engine_(engine),
         options_(options),
@@ -99,7 +99,7 @@ class Installer final : public BackupVisitor {
         wanted_(record),
         self_(self),
         revision_(revision),
-        ending_(ending),
+        locks_(locks),
         progress_(progress),
         total_(total) {}
 
@@ -131,7 +131,8 @@ class Installer final : public BackupVisitor {
       return failed(noted.error());
     if (fresh_) return true;
     record->last_revision = record->ceiling = revision_;
-    if (ending_ != nullptr) ending_->uncount_waiters(partition, record->counts);
+    locks_.uncount_waiters(partition, record->counts);
+    if (!options_.end_locks) lock_reset_.taken_from_ms = record->lease_elapsed;
     return succeeded(state_.begin(engine_, cluster_, group, *record));
   }
 
@@ -141,12 +142,8 @@ class Installer final : public BackupVisitor {
     if (key.front() == static_cast<char>(Space::kCurrent)) ++items_;
     if (is_left_out(key, options_)) return true;
     if (options_.at != 0) value = with_endless_history(key, value, scratch_);
-    if (ending_ != nullptr) {
-      const auto kept = without_locks(key, value, revision_, scratch_);
-      if (!kept) return true;
-      value = *kept;
-    }
-    return succeeded(state_.add(key, value));
+    const auto kept = with_tokens_stale(key, value, lock_reset_, scratch_);
+    return !kept || succeeded(state_.add(key, *kept));
   }
 
   bool partition_end(std::uint32_t partition) override {
@@ -178,7 +175,8 @@ class Installer final : public BackupVisitor {
   const PartitionMap map_ = wanted_.partition_map();
   const std::uint64_t self_;
   const Revision revision_;
-  const LockCensus* const ending_;
+  const LockCensus& locks_;
+  LockReset lock_reset_{.token = revision_};
   const Progress& progress_;
   const std::uint64_t total_;
   Revision begun_ = 0;
@@ -257,6 +255,24 @@ Result<ClusterRecord> restored_record(const net::FoundingRecord& founding,
   return record;
 }
 
+/// Refuses a restore that may let in somebody whom the old cluster kept out, unless that is chosen.
+Result<void> check_access(const LockCensus& census, const BackupHeader& header,
+                          const RestoreOptions& options, const LaterChanges* later) {
+  if (later != nullptr && later->has_access_control && !census.has_access_control() &&
+      !options.allow_open)
+    return Error(Errc::kConfiguration,
+                 "access control was turned on after the last full backup, so the restored keys "
+                 "would be open to all: add a later backup, or accept that with --allow-open");
+  if (options.keep_tokens && options.without_users)
+    return Error(Errc::kConfiguration, "give only one of --keep-tokens and --without-users");
+  const std::size_t tokens = census.live_access_tokens(header.wall_ms);
+  if (tokens == 0 || options.keep_tokens || options.without_users) return {};
+  return Error(Errc::kConfiguration,
+               "the backup has " + count_text(tokens, "live access token") +
+                   ", and any that you have revoked since would work again: add --keep-tokens and "
+                   "revoke those again, or leave all out with --without-users");
+}
+
 Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
                          const ClusterRecord& record, std::uint64_t self,
                          const RestoreOptions& options, const LockCensus& census,
@@ -267,8 +283,8 @@ Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
   auto engine = Engine::open(files, dir + "/engine", record.cluster_id, self, EngineOptions(),
                              nullptr, &detail);
   if (!engine) return Error(Errc::kIo, dir + "/engine: " + detail);
-  Installer installer(**engine, record, self, out->revision, options.end_locks ? &census : nullptr,
-                      progress, backup.size(), options, later);
+  Installer installer(**engine, record, self, out->revision, census, progress, backup.size(),
+                      options, later);
   const auto walked = backup.walk(installer);
   if (installer.error())
     return Error(Errc::kIo, dir + "/engine could not be written: " + installer.error()->message());
@@ -319,11 +335,7 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
   LockCensus locks;
   const auto summary = backup.walk(locks);
   if (!summary) return summary.error();
-  if (later != nullptr && later->has_access_control && !locks.has_access_control() &&
-      !options.allow_open)
-    return Error(Errc::kConfiguration,
-                 "access control was turned on after the last full backup, so the restored keys "
-                 "would be open to all: add a later backup, or accept that with --allow-open");
+  if (auto safe = check_access(locks, summary->header, options, later); !safe) return safe.error();
   HistoryCensus history;
   if (options.at != 0 || later != nullptr)
     if (const auto walked = backup.walk(history); !walked) return walked.error();

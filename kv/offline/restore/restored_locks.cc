@@ -1,5 +1,6 @@
 #include "kv/offline/restore/restored_locks.h"
 
+#include <algorithm>
 #include <cstddef>
 
 #include "kv/engine/core/holding_records.h"
@@ -30,10 +31,7 @@ bool LockCensus::partition_begin(std::uint32_t partition, const StreamHead& head
 
 bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::string_view value) {
   transactions_.note(partition, key, value);
-  if (lies_in(Space::kPolicy, key) && key.substr(1) == kPolicyHeadKey)
-    if (Policy head;
-        add_policy_record(kPolicyHeadKey, value, head) && head.revision > policy_.revision)
-      policy_ = head;
+  if (lies_in(Space::kPolicy, key)) note_policy_record(partition, key.substr(1), value);
   if (is_waiter_timer(key)) ++waiter_timers_[partition];
   if (!lies_in(Space::kLock, key)) return true;
   if (LockRecord lock; decode_record(value, lock) && lock.holder) {
@@ -41,6 +39,22 @@ bool LockCensus::entry(std::uint32_t partition, std::string_view key, std::strin
     if (names_.size() < kLockNamesTold) names_.emplace_back(key.substr(1));
   }
   return true;
+}
+
+/// The head record is the first of a partition's copy. The storage engine refuses malformed ones.
+void LockCensus::note_policy_record(std::uint32_t partition, std::string_view key,
+                                    std::string_view value) {
+  if (key != kPolicyHeadKey) {
+    if (partition == policy_partition_) (void)add_policy_record(key, value, policy_);
+  } else if (Policy head; add_policy_record(key, value, head) && head.revision > policy_.revision) {
+    policy_ = head;
+    policy_partition_ = partition;
+  }
+}
+
+std::size_t LockCensus::live_access_tokens(std::uint64_t date_ms) const {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      policy_.tokens, [date_ms](const auto& token) { return token.second.is_live(date_ms); }));
 }
 
 void LockCensus::uncount_waiters(std::uint32_t partition, TableCounts& counts) const {
@@ -59,17 +73,25 @@ std::optional<std::string_view> with_holdings_uncounted(std::string_view key,
   return scratch;
 }
 
-std::optional<std::string_view> without_locks(std::string_view key, std::string_view value,
-                                              Revision token, std::string& scratch) {
+std::optional<std::string_view> with_tokens_stale(std::string_view key, std::string_view value,
+                                                  const LockReset& reset, std::string& scratch) {
   if (lies_in(Space::kLockWaiter, key) || is_waiter_timer(key)) return std::nullopt;
   if (lies_in(kHoldingsSpace, key)) return with_holdings_uncounted(key, value, scratch);
   if (!lies_in(Space::kLock, key)) return value;
   LockRecord lock;
   // Pass a record that cannot be decoded on unchanged. The storage engine will refuse it.
   if (!decode_record(value, lock)) return value;
-  lock.holder.reset();
+  if (lock.holder && reset.taken_from_ms) {
+    // With another ticket, not even a retry of the holder's request is granted the lock.
+    lock.holder->ticket = reset.token;
+    // The deadline must not fall below the time of the record's timer.
+    lock.deadline_ms =
+        std::max(lock.deadline_ms, *reset.taken_from_ms + lock.holder->ttl_ms + kLifeGraceMs);
+  } else {
+    lock.holder.reset();
+  }
   lock.queue.clear();
-  lock.token = token;
+  lock.token = reset.token;
   scratch = encode_record(lock);
   return scratch;
 }

@@ -1,5 +1,5 @@
-// The locks in a backup. A restore gives each lock back to its holder of that time, although it may
-// have passed to another holder since. So a restore reports the locks, and can end them.
+// The locks in a backup. Each may have passed to another holder since, so a restore gives none back
+// to its holder of that time, and makes all fencing tokens stale.
 #pragma once
 
 #include <cstdint>
@@ -32,29 +32,42 @@ class LockCensus final : public BackupVisitor {
   /// Says whether access control was on in the backup. Each partition has a copy of the access
   /// policy, and the newest copy decides.
   [[nodiscard]] bool has_access_control() const { return policy_.enabled; }
+  /// Counts the access tokens that were neither revoked nor expired at that time.
+  [[nodiscard]] std::size_t live_access_tokens(std::uint64_t date_ms) const;
   [[nodiscard]] std::uint64_t held() const { return held_; }
   /// Returns the names of the first few locks that are held.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
-  /// Each waiter for a lock has a timer record, which without_locks() drops. This subtracts those
-  /// timers from `counts`, the partition's numbers of records, so that they stay right.
+  /// Each waiter for a lock has a timer record, which with_tokens_stale() drops. This subtracts
+  /// those timers from `counts`, the partition's numbers of records, so that they stay right.
   void uncount_waiters(std::uint32_t partition, TableCounts& counts) const;
 
  private:
+  void note_policy_record(std::uint32_t partition, std::string_view key, std::string_view value);
+
   RestoredTxns transactions_;
-  Policy policy_;  // only its revision and whether it is enabled, without users or roles
+  Policy policy_;                                  // the newest copy
+  std::optional<std::uint32_t> policy_partition_;  // which has that copy
   std::map<std::uint32_t, Revision> last_changes_;
   std::uint64_t held_ = 0;
   std::vector<std::string> names_;
   std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition
 };
 
-/// Rewrites one record of a backup for a restore that releases all locks. Returns the new value,
-/// which may point into `scratch`, or nullopt to drop the record. Fencing tokens are revisions, and
-/// `token` is the one at which the restored store begins, above all that the restore knows of.
-/// Locks and fences get it, so that writes with the lower token of a former holder are refused.
-[[nodiscard]] std::optional<std::string_view> without_locks(std::string_view key,
-                                                            std::string_view value, Revision token,
-                                                            std::string& scratch);
+/// What a restore does with the locks of one partition.
+struct LockReset {
+  /// Fencing tokens are revisions, and this is the one at which the restored store begins. Locks
+  /// and fences get it, so that writes with the token of any former holder are refused.
+  Revision token = 0;
+  /// A held lock stays taken for one ttl from this lease time on. If it is unset, all are freed.
+  std::optional<std::uint64_t> taken_from_ms{};
+};
+
+/// Rewrites one record of a backup. Returns the new value, which may point into `scratch`, or
+/// nullopt to drop the record, as it does with those who wait for a lock.
+[[nodiscard]] std::optional<std::string_view> with_tokens_stale(std::string_view key,
+                                                                std::string_view value,
+                                                                const LockReset& reset,
+                                                                std::string& scratch);
 /// Rewrites one record of the table that counts each user's holdings, such as locks. A restore that
 /// drops some of those makes the counts wrong. So the counts are dropped, by returning nullopt, and
 /// the table's head record is set to make the node count again.

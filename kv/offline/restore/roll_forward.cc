@@ -31,9 +31,6 @@ class FolderRestore {
         options_(options),
         random_(random),
         progress_(progress) {
-    // Change files do not record locks, so a lock may have changed hands since the full backup.
-    // Giving it back to that backup's holder could be wrong, so all locks are released.
-    options_.end_locks = true;
     for (const UnreadableFile& file : history_.unreadable)
       if (const auto named = parse_change_file_name(file.name);
           named && named->cluster == history_.cluster)

@@ -160,7 +160,11 @@ class Mishaps {
 
   void restore(NodeId id, const std::string& backup) {
     const Options& node = world_.options_of(id);
-    const RestoreOptions options{"backup", node.data_dir, id, node.cluster};
+    const RestoreOptions options{.backup = "backup",
+                                 .data_dir = node.data_dir,
+                                 .node_id = id,
+                                 .cluster = node.cluster,
+                                 .keep_tokens = true};
     if (const auto file = world_.disk(id).open(options.backup, wal::OpenMode::kCreateTruncate))
       (void)(*file)->write_at(0, backup);
     const auto restored = restore_backup(

@@ -101,8 +101,10 @@ std::string BackupPasts::restored(wal::FileSystem& files, const std::string& his
                                   Revision revision) {
   const RestoreOptions options{.backup = kCopiedFolder,
                                .data_dir = "restored" + std::to_string(++restores_),
+                               .end_locks = true,
                                .at = revision,
-                               .history = history};
+                               .history = history,
+                               .keep_tokens = true};
   const Random64 random = [this] { return chance_.next(); };
   const auto made = restore_folder(files, options, random, {});
   if (!made) return " " + made.error().message();

@@ -271,6 +271,7 @@ TEST(Users, SurviveABackup_EvenIfItCaughtAChangeHalfWay_D3) {
   RestoreOptions options;
   options.backup = "backup";
   options.data_dir = "node";
+  options.keep_tokens = true;
   std::uint64_t chance = 1;
   ASSERT_EQ(told(restore_backup(
                 disk, options, [&chance] { return ++chance; }, nullptr)),

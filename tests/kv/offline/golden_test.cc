@@ -340,6 +340,7 @@ void restore_golden(Story& story, const std::string& name) {
     RestoreOptions options;
     options.backup = "backup";
     options.data_dir = "node";
+    options.keep_tokens = true;
     options.cluster = story.world.options_of(id).cluster;
     options.node_id = options.cluster.empty() ? 0 : id;
     const auto restored = restore_backup(

@@ -45,9 +45,9 @@ struct Furnished {
     EXPECT_EQ(story.get(1, "a/k", {.revision = then}), "old");
     EXPECT_EQ(story.ask(1, UsageRequest{.prefix = "a/"}).value().total.keys, 3u);
     EXPECT_EQ(story.ask(1, LeaseRequest{.id = lease}).value().keys.size(), 1u);
-    EXPECT_EQ(story.ask(1, LockRequest{.name = "lock"}).value().token, token);
+    EXPECT_GT(story.ask(1, LockRequest{.name = "lock"}).value().token, token);
     const auto stale =
-        story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", token - 1}}));
+        story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", token}}));
     EXPECT_TRUE(!stale && stale.error().code == Errc::kStaleToken);
     story.world.run_for(seconds{25});
     EXPECT_EQ(story.ask(1, UsageRequest{.prefix = "a/"}).value().total.keys, 1u);
@@ -69,6 +69,46 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   EXPECT_TRUE(verify_directory(fresh.world.disk(1), "node").value().findings.empty());
   ASSERT_TRUE(fresh.up());
   furnished.expect_in(fresh);
+}
+
+TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
+  using Action = LockRequest::Action;
+  const auto four_partitions = [](Options& options) { options.partitions = 4; };
+  const LockRequest anns{
+      .action = Action::kAcquire, .name = "held", .ttl = seconds{30}, .idempotency_key = "ann"};
+  const LockRequest eves{.action = Action::kAcquire, .name = "held"};
+  Story old(Story::newest(1, 1, four_partitions));
+  ASSERT_TRUE(old.up() && old.at_level());
+  const Fence held{"held", old.ask(1, anns).value().token};
+  const Fence freed{
+      "freed", old.ask(1, LockRequest{.action = Action::kAcquire, .name = "freed"}).value().token};
+  const auto expect_writes = [&](Story& story, std::optional<Errc> refusal) {
+    for (const Fence& fence : {held, freed}) {
+      for (const char* key : {"a", "b", "c", "d", "e", "f"}) {
+        const auto put = story.finish(story.world.put(1, key, "v", {.fence = fence}));
+        EXPECT_EQ(put ? std::nullopt : std::optional(put.error().code), refusal) << fence.name;
+      }
+    }
+  };
+  ASSERT_TRUE(
+      old.ask(1, LockRequest{.action = Action::kRelease, .name = "freed", .token = freed.token}));
+  expect_writes(old, std::nullopt);
+  old.world.run_for(seconds{20});
+
+  Story fresh(Story::newest(2, 1, four_partitions));
+  restore_alone(fresh, take_backup(old, 1).value());
+  EXPECT_TRUE(verify_directory(fresh.world.disk(1), "node").value().findings.empty());
+  ASSERT_TRUE(fresh.up());
+  expect_writes(fresh, Errc::kStaleToken);
+  EXPECT_FALSE(fresh.ask(1, anns).value().granted);
+  EXPECT_EQ(fresh.ask(1, LockRequest{.action = Action::kRenew, .name = "held", .token = held.token})
+                .error()
+                .code,
+            Errc::kLockLost);
+  fresh.world.run_for(seconds{25});
+  EXPECT_FALSE(fresh.ask(1, eves).value().granted);
+  fresh.world.run_for(seconds{7});
+  EXPECT_TRUE(fresh.ask(1, eves).value().granted);
 }
 
 TEST(BackupAtLevel3, OfPlainItems_IsOfLevel1_AndIsCountedAnew) {

@@ -257,6 +257,19 @@ class Local(Shipped):
         self.expect_state(model, first, "--at", first)
         self.expect_state(model, model.revision)
 
+    def test_a_lock_of_the_full_backup_stays_taken_unless_it_is_ended(self):
+        with Scheduled(1, self.flags()) as cluster:
+            node = cluster.nodes[0]
+            self.await_no_lag(cluster)
+            token = node.ask("PUT", "/v1/locks/job?ttl=600", b"ann").json()["token"]
+            must(cluster, "backup", "--now")
+            self.await_shipped(node.put("later", b"1").json()["revision"])
+        for flags in ((), ("--end-locks",)):
+            with self.restored(*flags) as node:
+                self.assertEqual(node.ask("GET", "/v1/locks/job").json()["held"], not flags)
+                fenced = node.ask("PUT", "/v1/kv/k", b"v", {"If-Fence": f"job={token}"})
+                self.assertEqual(fenced.json()["code"], "stale_token")
+
     def test_keys_under_access_control_are_not_restored_open_to_all(self):
         with Scheduled(1, self.flags()) as cluster:
             node = cluster.nodes[0]
@@ -267,7 +280,9 @@ class Local(Shipped):
             self.await_shipped(secret.json()["revision"])
             guarded, = wait_until(lambda: set(self.dir.glob("*.cairn")) - {open_backup}, 30,
                                   "a full backup with the users")
-        self.assertEqual(kvctl("restore", self.dir, "--data-dir", self.dir / ".ok").returncode, 0)
+        self.expect_refusal("--keep-tokens")
+        ran = kvctl("restore", self.dir, "--data-dir", self.dir / ".ok", "--keep-tokens")
+        self.assertEqual(ran.returncode, 0, ran.stderr)
         guarded.unlink()
         self.expect_refusal("--allow-open")
         with self.restored("--allow-open") as node:

@@ -121,7 +121,7 @@ class Restore(unittest.TestCase):
             wait_until(lambda: backup_level() == 1, 20, "the gap is no longer needed")
             self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)
 
-    def test_locks_come_back_with_a_warning_or_end(self):
+    def test_tokens_become_stale_and_locks_stay_taken_or_end(self):
         with Cluster(1, ["--partitions", "4"]) as old:
             node = old.nodes[0]
             token = wait_until(lambda: node.ask("PUT", "/v1/locks/job?ttl=600", b"ann")
@@ -141,16 +141,17 @@ class Restore(unittest.TestCase):
 
             with self.unstarted(1) as new:
                 kept, said = self.restore(new, new.nodes[0], file)
-                self.assertRegex(said, "^warning: .*: job. .*--end-locks")
+                self.assertRegex(said, "stay taken for one ttl.*: job. .*--end-locks")
                 self.assertEqual((kept["locks_held"], kept["locks_ended"]), (1, 0))
                 new.start()
                 self.assertEqual(new.nodes[0].ask("GET", "/v1/locks/job").json()["value"], "ann")
+                self.assertEqual(fenced_puts(new.nodes[0]), {"stale_token"})
                 self.assertEqual(new.nodes[0].stop(), 0)
 
                 node = new.nodes[0]
                 shutil.rmtree(node.data_dir)
                 ended, said = self.restore(new, node, file, "--end-locks")
-                self.assertNotRegex(said, "warning: .*lock")
+                self.assertNotIn("stay taken", said)
                 self.assertEqual((ended["locks_held"], ended["locks_ended"]), (0, 1))
                 self.assertNotEqual(ended["cluster_id"], kept["cluster_id"])
                 self.assertEqual(new.kvctl("verify", node.data_dir, node=node)[0], 0)
@@ -161,6 +162,20 @@ class Restore(unittest.TestCase):
                 self.assertEqual(fenced_puts(node), {"stale_token"})
                 token = node.ask("PUT", "/v1/locks/job", b"eve").json()["token"]
                 self.assertEqual(fenced_puts(node), {None})
+
+    def test_live_access_tokens_come_back_only_by_choice(self):
+        with Cluster(1, ["--partitions", "4"]) as old, self.unstarted(1) as new:
+            admin = {"Authorization": "Bearer " + old.kvctl("auth", "init")[1].strip()}
+            file, node = os.path.join(old.dir, "backup"), new.nodes[0]
+            pathlib.Path(file).write_bytes(old.nodes[0].ask("GET", "/v1/backup", None, admin).body)
+            for flags in ((), ("--keep-tokens", "--without-users")):
+                status, _, said = old.kvctl("restore", file, "--data-dir", node.data_dir, *flags)
+                self.assertEqual(status, 2, said)
+                self.assertRegex(said, "--keep-tokens.*--without-users")
+                self.assertFalse(os.path.exists(node.data_dir))
+            self.restore(new, node, file, "--keep-tokens")
+            new.start()
+            self.assertEqual(node.ask("PUT", "/v1/kv/k", b"v", admin).status, 200)
 
     def test_the_settings_of_other_programs_outlast_emptying_and_restoring(self):
         page = (pathlib.Path(__file__).parents[3] / "docs/disks.md").read_text()

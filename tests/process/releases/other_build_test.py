@@ -90,7 +90,7 @@ class Mixed(unittest.TestCase):
                 self.assertEqual(node.stop(), 0)
                 shutil.rmtree(node.data_dir)
                 self.run_kvctl(node.programs, "restore", backup, "--data-dir", node.data_dir,
-                               "--id", "1", "--cluster", f"1={node.peer}")
+                               "--id", "1", "--cluster", f"1={node.peer}", "--keep-tokens")
                 cluster.start()
                 self.assertEqual(state(), written)
 

@@ -33,7 +33,9 @@ struct RestoreOptions {
   std::string token{};
   /// New revisions will also exceed this revision. Use it after clocks were wrong.
   Revision revisions_past = 0;
-  /// Frees all locks and makes their tokens stale. Like `token`, it is the same for all members.
+  /// Every restore makes all fencing tokens stale. A lock that was held in the full backup stays
+  /// taken for one ttl, since its holder may still run; this frees it at once instead. Like
+  /// `token`, it is the same for all members.
   bool end_locks = false;
   /// Restores the items as of this revision, which the backup's history or the folder's files must
   /// cover; 0 restores the latest state.
@@ -59,6 +61,10 @@ struct RestoreOptions {
   bool skip_leased = false;  // leaves those keys out
   /// Chooses among the folder's histories, by a name from verify_backup_histories().
   std::string history{};
+
+  /// Keeps the access tokens of a file or a folder, even those that were revoked after the backup.
+  /// A backup with live tokens is refused without either this or `without_users`.
+  bool keep_tokens = false;
 };
 
 /// What a restore to another revision than the backup's own could not recover.
@@ -78,7 +84,7 @@ struct Restored {
   std::vector<std::string> lock_names{};  // the names of the first few held locks
   RewindLosses losses{};                  // in the partitions here
 
-  // The following fields are set only by the restore of a folder, which also frees all locks.
+  // The following fields are set only by the restore of a folder.
 
   std::string full_backup{};  // the file that gave the users, quotas, settings and leases
   Revision reached = 0;       // the revision whose keys were restored; time_of() gives its time
