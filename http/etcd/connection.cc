@@ -156,9 +156,12 @@ Connection::Status Connection::poll(Time now) {
   const Time write_by = write_deadline(delays, now);
   if (std::exchange(was_active_, false) || protocol_->has_calls() || !sending_.empty())
     idle_since_ = now;
-  if (delays.request != Time::max()) return {Phase::kRequestBody, delays.request, write_by};
-  if (delays.head != Time::max()) return {Phase::kRequestHead, delays.head, write_by};
-  return {Phase::kIdle, idle_since_, write_by};
+  stream_.retry_send();
+  const bool answers_wait = delays.response != Time::max() || !sending_.empty();
+  const auto taken = answers_wait ? std::optional(stream_.bytes_sent()) : std::nullopt;
+  if (delays.request != Time::max()) return {Phase::kRequestBody, delays.request, write_by, taken};
+  if (delays.head != Time::max()) return {Phase::kRequestHead, delays.head, write_by, taken};
+  return {Phase::kIdle, idle_since_, write_by, taken};
 }
 
 void Connection::on_timeout(Phase phase) {

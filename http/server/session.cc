@@ -442,15 +442,20 @@ Session::Status Session::poll(Time now) {
     return {Phase::kHandshake, accepted_};
   }
   if (over_limit_ && !no_more_) return {Phase::kOverLimit, idle_since_};
-  const Time write_by = write_deadline();
+  Status status{.since = idle_since_, .write_deadline = write_deadline()};
+  if (writing_ && !watching_) {
+    stream_.retry_send();
+    status.bytes_taken = stream_.bytes_sent();
+  }
   const bool server_is_slow = !reading_ || (!waits_.empty() && !room());
   const RequestReader::Phase read = reader_.phase();
   if (!server_is_slow && read != RequestReader::Phase::kIdle) {
-    const bool in_head = read == RequestReader::Phase::kHead;
-    return {in_head ? Phase::kRequestHead : Phase::kRequestBody, request_began_, write_by};
+    status.phase = read == RequestReader::Phase::kHead ? Phase::kRequestHead : Phase::kRequestBody;
+    status.since = request_began_;
+  } else if (!server_is_slow && exchanges_.empty() && !writing_) {
+    status.phase = Phase::kIdle;
   }
-  const bool idle = !server_is_slow && exchanges_.empty() && !writing_;
-  return {idle ? Phase::kIdle : Phase::kBusy, idle_since_, write_by};
+  return status;
 }
 
 void Session::on_timeout(Phase phase) {

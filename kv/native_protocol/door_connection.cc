@@ -262,7 +262,9 @@ DoorConnection::Status DoorConnection::poll(Time now) {
   }
   const Time write_by = sent_at_ + server_->limits().write_timeout;
   if (state_ == State::kHello) return {Phase::kHandshake, since_, write_by};
-  return {Phase::kIdle, read_at_, write_by};
+  stream_->retry_send();
+  return {Phase::kIdle, read_at_, write_by,
+          stream_->unsent() > 0 ? std::optional(bytes_sent_) : std::nullopt};
 }
 
 void DoorConnection::on_timeout(Phase phase) {

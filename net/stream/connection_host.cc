@@ -9,6 +9,9 @@ namespace {
 constexpr std::chrono::microseconds kRoundMin = std::chrono::milliseconds{5};
 // A timer tick checks the deadlines of about this many connections. Thousands would delay requests.
 constexpr std::size_t kConnectionsPerTick = 256;
+// A client has stalled if it takes fewer than these bytes of its answers in this time.
+constexpr std::uint64_t kProgressBytesMin = 32u << 10;
+constexpr std::chrono::seconds kStallTime{2};
 
 ConnectionLimits::Timeout timeout_of(HostedConnection::Phase phase, const ConnectionLimits& l) {
   using Phase = HostedConnection::Phase;
@@ -136,7 +139,15 @@ void ConnectionHost::tick(std::size_t parts) {
 
 void ConnectionHost::check_deadlines(HostedConnection& connection, Time now) const {
   const HostedConnection::Status status = connection.poll(now);
-  if (now >= status.write_deadline)
+  if (!status.bytes_taken ||
+      *status.bytes_taken - connection.taken_at_progress_ >= kProgressBytesMin) {
+    connection.stalled_for_ = {};
+    connection.taken_at_progress_ = status.bytes_taken.value_or(0);
+  } else {
+    connection.stalled_for_ += round_;  // A pause of this loop is not the client's fault.
+  }
+  const bool blocks_others = connection.stalled_for_ >= kStallTime && over_budget();
+  if (now >= status.write_deadline || blocks_others)
     return connection.abort(HostedConnection::AbortCause::kWriteTimeout);
   const ConnectionLimits::Timeout timeout = timeout_of(status.phase, limits_);
   if (timeout && now >= status.since + *timeout) connection.on_timeout(status.phase);

@@ -72,6 +72,9 @@ class HostedConnection {
     Time since{};  // The phase's timeout counts from here.
     /// The client must have taken the pending output by this time.
     Time write_deadline = Time::max();
+    /// Set while answers wait for the client, to the bytes that it has taken since the start. If
+    /// that hardly grows while requests are over their budget, the host aborts the connection.
+    std::optional<std::uint64_t> bytes_taken{};
   };
   enum class AbortCause : std::uint8_t { kEvicted, kWriteTimeout, kShutdown };
   /// Streams of events have their own budget, so that slow readers cannot make other requests fail.
@@ -120,6 +123,8 @@ class HostedConnection {
   const Time made_ = std::chrono::steady_clock::now();
   ByteAccount* account_;  // null after leave_host()
   std::size_t charged_ = 0;
+  std::chrono::microseconds stalled_for_{0};
+  std::uint64_t taken_at_progress_ = 0;
   bool long_lived_ = false;
 };
 
@@ -127,8 +132,8 @@ struct ConnectionLimits {
   using Timeout = std::optional<std::chrono::milliseconds>;  // none: no limit
 
   std::size_t connections_max = 1000;
-  /// The bytes that all connections together may hold, in each budget. The host only keeps count: a
-  /// connection checks over_budget() and refuses requests with its protocol's own error.
+  /// The bytes that all connections together may hold, in each budget. A connection checks
+  /// over_budget(), and refuses requests with its protocol's own error.
   std::size_t bytes_max = SIZE_MAX;
   Timeout handshake_timeout{};
   Timeout over_limit_timeout{};

@@ -49,6 +49,7 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   [[nodiscard]] const Socket& socket() const { return stream_.socket(); }
   void prioritise() { stream_.prioritise(); }
   [[nodiscard]] bool is_finding_address() const { return stream_.is_finding_address(); }
+  void retry_send() { stream_.retry_send(); }
   void check_peer(std::chrono::steady_clock::time_point now) { stream_.check_peer(now); }
 
   /// Queues whole frames. A large string is not copied.

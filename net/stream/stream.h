@@ -94,6 +94,11 @@ class Stream final : private Poller::Watcher {
   /// Returns the bytes that the kernel has taken since the start.
   [[nodiscard]] std::uint64_t bytes_sent() const;
 
+  /// Offers the unsent bytes to the kernel again. It reports room only once a third of its buffer
+  /// is free, so without this bytes_sent() cannot tell a slow reader from a stalled one.
+  void retry_send() {
+    if (connected() && awaits_room_) submit_send();
+  }
   /// Fails the stream if the other machine has stopped acknowledging what is sent to it. A server
   /// calls this regularly, because keep-alive probes watch only a quiet connection.
   void check_peer(std::chrono::steady_clock::time_point now);

@@ -274,6 +274,19 @@ class Bounds(Case):
         self.assertGreaterEqual(self.node.metric("cairn_etcd_timeouts_total"), len(stalled))
         self.assertEqual(self.put("a"), next(responses).events[0].kv.mod_revision)
 
+    def test_clients_that_take_no_answers_are_closed_when_the_buffers_are_full(self):
+        self.start("--memory", "128MiB")
+        for i in range(8):
+            self.put(f"big/{i}", "x" * 1_000_000)
+        every = b"\n\4big/\x12\4big0"  # a RangeRequest from big/ to big0
+        for _ in range(16):  # They never widen their flow-control windows.
+            self.connect(frames.OPENING + frames.head(1, "KV/Range") + frames.message(1, every))
+        wait_until(lambda: self.node.metric("cairn_etcd_timeouts_total"), 10, "one is closed",
+                   slack=1)
+        large = {"key": b64("big/0")}
+        wait_until(lambda: self.request("POST", "/v3/kv/range", large).status == 200,
+                   10, "a large value is served", slack=1)
+
     def test_many_resets_and_pings_are_not_punished(self):
         self.start()
         calls = b"".join(frames.head(i, "Watch/Watch") + frames.frame(frames.RESET, 0, i, bytes(4))

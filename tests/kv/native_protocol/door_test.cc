@@ -273,6 +273,25 @@ TEST_F(DoorTest, BoundsOfRequestsUnderWay_AreRefusals) {
   EXPECT_EQ(refused("bytes in flight"), 1);
 }
 
+TEST_F(DoorTest, ClientThatStopsReading_IsClosed_WhenItKeepsOthersFromBeingServed) {
+  start(1, [](Options& o) {
+    o.client_limits.bytes_max = 1u << 20;
+    o.client_limits.write_timeout = seconds{600};
+  });
+  Store& store = cluster_->node(1);
+  ASSERT_TRUE(store.put("k", std::string(1u << 20, 'v')));
+  RawClient stalled = dial(), other = dial();
+  ASSERT_TRUE(stalled.hello() && other.hello());
+  for (std::uint64_t id = 1; refused("bytes of all connections") == 0; ++id) {
+    ASSERT_LT(id, 200u);
+    stalled.ask({id, 5000, Get{"k"}});
+    ASSERT_TRUE(store.put("pace", "v"));
+  }
+  ASSERT_TRUE(eventually(store, [&] { return refused("answers not taken in time") == 1; }));
+  other.ask({1, 5000, Get{"pace"}});
+  EXPECT_TRUE(std::holds_alternative<ReadResult>(other.answer().value().body));
+}
+
 TEST_F(DoorTest, AnswersThatAreNotTaken_AreBounded) {
   start(1, [](Options& o) {
     o.client_limits.bytes_unsent_max = 64u << 10;
