@@ -76,6 +76,8 @@ class Backend {
                         std::function<void()> done) {
     done();
   }
+  /// See kv::add_port().
+  virtual void add_port(const std::weak_ptr<const net::ServerPort>& /*port*/) {}
   /// See kv::note_refusal().
   virtual void note_refusal(kv::RefusedAt /*limit*/, std::size_t /*most*/) {}
   /// Returns the refusal of the calls that have no error of their own.

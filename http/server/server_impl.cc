@@ -52,7 +52,9 @@ Server::Impl::Impl(const std::shared_ptr<Backend>& backend,
       tls_(backend->tls()),
       stop_timeout_(options.stop_timeout),
       shared_(std::make_shared<SharedByDoors>(serving, options)),
-      doors_(make_doors(shared_, serving, options)) {}
+      doors_(make_doors(shared_, serving, options)) {
+  backend->add_port(shared_->port);
+}
 
 /// A server that was stopped has not begun to shut down only if no loop runs any more.
 Server::Impl::~Impl() {

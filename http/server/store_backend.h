@@ -47,6 +47,9 @@ class StoreBackend : public Backend {
   void catch_up(kv::Revision written, kv::Timeout timeout, std::function<void()> done) override {
     kv::catch_up(store_, written, timeout, std::move(done));
   }
+  void add_port(const std::weak_ptr<const net::ServerPort>& port) override {
+    kv::add_port(store_, port);
+  }
   void note_refusal(kv::RefusedAt limit, std::size_t most) override {
     kv::note_refusal(store_, limit, most);
   }

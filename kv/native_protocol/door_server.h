@@ -49,6 +49,7 @@ class DoorServer {
   /// Says goodbye to all.
   void finish() { port_->shut_down(); }
   void add_metrics(std::vector<Sample>& samples) const;
+  [[nodiscard]] std::weak_ptr<const net::ServerPort> port() const { return port_; }
 
   // --- for its connections
   [[nodiscard]] const ClientDoorLimits& limits() const { return options_.client_limits; }

@@ -62,6 +62,7 @@ cairn_library(kv_node
   service/txn/range_service.cc
   service/txn/resolver.cc
   service/txn/transactions.cc
+  service/write/answer_memory.cc
   service/write/conflict_queue.cc
   service/write/catch_up_pacer.cc
   service/write/write_pacer.cc

@@ -19,10 +19,11 @@ struct ServerPort::Eviction {
 };
 
 ServerPort::ServerPort(const std::vector<AsioLoop*>& loops, const ConnectionLimits& limits)
-    : connections_max_(limits.connections_max), listener_(*loops.front()) {
-  const auto budgets = std::make_shared<SharedBudgets>();
+    : connections_max_(limits.connections_max),
+      bytes_max_(limits.bytes_max),
+      listener_(*loops.front()) {
   for (AsioLoop* const loop : loops)
-    shares_.emplace_back().host = std::make_shared<ConnectionHost>(*loop, limits, budgets);
+    shares_.emplace_back().host = std::make_shared<ConnectionHost>(*loop, limits, budgets_);
 }
 
 void ServerPort::run_at(std::size_t host, wal::Task task) {

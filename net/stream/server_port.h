@@ -58,6 +58,8 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
   }
   [[nodiscard]] std::size_t connections() const;
   [[nodiscard]] std::size_t bytes() const;
+  /// Says whether requests and their answers exceed the budget. Any thread may call this.
+  [[nodiscard]] bool is_full() const { return budgets_->front() > bytes_max_; }
 
  private:
   struct Share {
@@ -79,6 +81,8 @@ class ServerPort : public std::enable_shared_from_this<ServerPort> {
   void deal(Socket socket, Admission admission);
 
   const std::size_t connections_max_;
+  const std::size_t bytes_max_;
+  const std::shared_ptr<SharedBudgets> budgets_ = std::make_shared<SharedBudgets>();
   std::deque<Share> shares_;
   Listener listener_;
   Accepted accepted_;  // set before the first connection, and then constant

@@ -25,7 +25,7 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
              hostile hosts kvctl_coordination manners member operate operator partitions proxy recover rolling rot soak states tls
              coordination access limits holdings audit secrets console_files caches service_user
              copies restore scheduled_backups settings spanning synced_folder transfer transfer_partitions import_dialects
-             trust sites io_threads healing huge_inputs)
+             trust sites io_threads healing huge_inputs large_answers)
   file(GLOB command RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} */${name}_test.py)
   if(name STREQUAL soak)
     set(command soak.py --rounds 12)  # its short form
@@ -37,7 +37,7 @@ foreach(name alerts backup bench catch_up client_door clients corruption crash d
     set(label foreign)  # These need programs that neither the build nor Python brings.
   endif()
   set(threads "")
-  if(name MATCHES "^(audit|backup|clients|coordination|hostile|limits|manners|proxy|tls)$")
+  if(name MATCHES "^(audit|backup|clients|coordination|hostile|large_answers|limits|manners|proxy|tls)$")
     set(threads ${label})
   elseif(name MATCHES "^(access|bench|corruption|crash|faults|holdings|operate|rolling|settings|spanning|trust)$")
     set(threads full)

@@ -56,7 +56,8 @@ struct Services : NodeParts {
   CatchUpPacer catch_up_pacer{runtime, upkeep.log(), pacer};
   Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
                 levels, router,  forwarder,  conflicts, pacer,   map_waits};
-  WriteRouter write_router{routes, writes, write_detours()};
+  AnswerMemory answer_memory{life, runtime, membership, reads.budget(Reads::Large::kLogged)};
+  WriteRouter write_router{routes, writes, answer_memory, write_detours()};
 
   // Revisions, reads and watches.
   ClosedRevisions closed_revisions{closing_needs()};
@@ -101,7 +102,7 @@ struct Services : NodeParts {
                   prerequisites, closed_revisions, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
   Transactions transactions{routes, levels, reads, closed_revisions, write_router};
-  RangeService ranges{routes, levels, reads, writes};
+  RangeService ranges{routes, levels, reads, writes, answer_memory};
   Resharder resharder{
       {runtime.self(), life, runtime, routes, replicas, storage, disk, requests, driver, writes,
        leases, runtime.seams().handover_chunk_bytes, round_trips,

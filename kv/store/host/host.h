@@ -73,6 +73,8 @@ class Host : public std::enable_shared_from_this<Host> {
   void reconfigure(std::function<void(Options&)> edit);
   /// Tells peers and clients this address of the HTTP API from now on.
   void announce_http(std::string address);
+  /// See kv::add_port().
+  void add_port(std::weak_ptr<const net::ServerPort> port);
   /// Returns the default timeout of calls, with the last edit.
   [[nodiscard]] std::chrono::milliseconds timeout() const { return timeout_; }
   /// Returns Driver::idempotency_window(), or 0 if commits should get no keys.
@@ -242,7 +244,8 @@ class Host : public std::enable_shared_from_this<Host> {
   AuditWriter audit_;
   IoThreads io_threads_{*this};
   std::unique_ptr<net::AsioTransport> transport_;
-  std::unique_ptr<door::DoorServer> door_;  // null without Options::client
+  std::unique_ptr<door::DoorServer> door_;                   // null without Options::client
+  std::vector<std::weak_ptr<const net::ServerPort>> ports_;  // loop thread
   std::shared_ptr<Node> node_;
   bool loop_started_ = false;
   int callbacks_on_stack_ = 0;    // loop thread

@@ -33,6 +33,10 @@ namespace cairn::kv {
 
 class Host;
 
+/// Whether an answer may be dropped when too many large ones wait for the I/O threads. kIfRoom then
+/// replaces it by kOverloaded. That is for reads, which the client can safely repeat.
+enum class Answering : std::uint8_t { kAlways, kIfRoom };
+
 /// Limits the memory of large answers on their way to the I/O threads. The node can read values
 /// faster than those threads encode them, so the answers would otherwise pile up. Any thread may
 /// use this class.
@@ -42,8 +46,9 @@ class TravellingAnswers {
 
   /// Counts an answer of `bytes` until leave(), or returns false if the limit is reached. Small
   /// answers always pass. The last answer admitted may exceed the limit.
-  [[nodiscard]] bool admit(std::size_t bytes) {
-    if (bytes < kLarge || bytes_.fetch_add(bytes) < bytes_max_) return true;
+  [[nodiscard]] bool admit(std::size_t bytes, Answering kind = Answering::kIfRoom) {
+    if (bytes < kLarge || bytes_.fetch_add(bytes) < bytes_max_ || kind == Answering::kAlways)
+      return true;
     leave(bytes);
     ++refused_;
     return false;
@@ -51,6 +56,7 @@ class TravellingAnswers {
   void leave(std::size_t bytes) {
     if (bytes >= kLarge) bytes_ -= bytes;
   }
+  [[nodiscard]] bool is_full() const { return bytes_ >= bytes_max_; }
   [[nodiscard]] std::uint64_t refused() const { return refused_; }
 
  private:
@@ -60,10 +66,6 @@ class TravellingAnswers {
   std::atomic<std::size_t> bytes_{0};
   std::atomic<std::uint64_t> refused_{0};
 };
-
-/// Whether an answer may be dropped when too many large ones wait for the I/O threads. kIfRoom then
-/// replaces it by kOverloaded. That is for reads, which the client can safely repeat.
-enum class Answering : std::uint8_t { kAlways, kIfRoom };
 
 class IoThread {
  public:
@@ -187,8 +189,8 @@ template <class T>
 Callback<T> IoThread::bring_back(Callback<T> done, Answering kind) {
   return [this, kind,
           task = std::make_shared<PendingTask<T>>(*this, std::move(done))](Result<T> result) {
-    std::size_t bytes = kind == Answering::kIfRoom && result ? response_info_of(*result).bytes : 0;
-    if (!travelling_.admit(bytes)) {
+    std::size_t bytes = result ? response_info_of(*result).bytes : 0;
+    if (!travelling_.admit(bytes, kind)) {
       result = too_many_answers();
       bytes = 0;
     }

@@ -66,6 +66,10 @@ void IoThreads::stop() {
   for (const auto& thread : running_->threads) thread->stop();
 }
 
+bool IoThreads::is_full() const {
+  return running_->answers.is_full();
+}
+
 void IoThreads::add_metrics(std::vector<Sample>& out) const {
   const std::vector<IoThread*>& threads = running_->known_to_loop;
   for (std::size_t i = 0; i < threads.size(); ++i)

@@ -25,6 +25,8 @@ class IoThreads {
   [[nodiscard]] Result<std::vector<IoThread*>> start(std::size_t count);
   /// Ends the threads. Call this after the node's loop has stopped.
   void stop();
+  /// Says whether too many large answers wait for the threads. Any thread may call this.
+  [[nodiscard]] bool is_full() const;
   /// Only the node's loop may call it.
   void add_metrics(std::vector<Sample>& out) const;
 

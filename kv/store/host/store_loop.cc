@@ -23,6 +23,10 @@ std::shared_ptr<net::TlsContext> client_tls_of(const Store& store) {
   return StoreAccess::host(store).certificates().clients();
 }
 
+void add_port(const Store& store, std::weak_ptr<const net::ServerPort> port) {
+  StoreAccess::host(store).add_port(std::move(port));
+}
+
 void note_refusal(const Store& store, RefusedAt limit, std::size_t most) {
   StoreAccess::host(store).refusals().note(limit, most);
 }

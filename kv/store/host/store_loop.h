@@ -14,6 +14,7 @@
 #include "kv/node/service/partition_summary.h"
 #include "kv/store/host/recent_refusals.h"
 #include "net/loop/asio_loop.h"
+#include "net/stream/server_port.h"
 #include "net/tls/tls_context.h"
 
 namespace cairn::kv {
@@ -24,6 +25,9 @@ class IoThread;
 [[nodiscard]] bool loop_runs(const Store& store);
 /// Advertises this address of the HTTP API to peers and clients, unless Options::http is set.
 void announce_http(const Store& store, std::string address);
+/// Tells the store of a server's port. While its buffers are full, the store refuses the
+/// transactions that have waited for the memory of a large answer.
+void add_port(const Store& store, std::weak_ptr<const net::ServerPort> port);
 /// Returns the store's event loop, which lives as long as the store.
 [[nodiscard]] net::AsioLoop& loop_of(const Store& store);
 /// Returns the TLS context for the connections of clients, or null if they do not use TLS.

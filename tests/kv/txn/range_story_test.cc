@@ -207,5 +207,50 @@ TEST(RangeStory, EveryNode_KnowsTheAddressesAndTellsAHurriedPollHowFarItIs) {
   }
 }
 
+double waiting_for_memory(EtcdStory& story) {
+  for (const Sample& sample : story.world.node(1).metrics())
+    if (sample.name == "cairn_large_reads_waiting") return sample.value;
+  return -1;
+}
+
+/// Sends a hundred at once, which all succeed. Returns the most that have waited for memory.
+template <class Asked>
+double most_waiting_of_many(EtcdStory& story, const Asked& asked) {
+  std::vector<CallPtr<typename Asked::Reply>> calls(100);
+  for (auto& call : calls) call = story.world.request(1, asked);
+  double most = 0;
+  const auto is_answered = [&] {
+    most = std::max(most, waiting_for_memory(story));
+    return calls.back()->done();
+  };
+  EXPECT_TRUE(story.world.run_until(is_answered, seconds{10}));
+  for (const auto& call : calls) EXPECT_TRUE(story.finish(call));
+  return most;
+}
+
+TEST(AnswerMemory, OnlyWritesThatMayReturnManyItems_WaitForIt) {
+  EtcdStory story(3);
+  const RangeOp get{.keys = {"k"}}, list{.keys = {"a", "z"}};
+  const RangeOp first{.keys = {"a", "z"}, .query = {.limit = 1}};
+  EXPECT_EQ(most_waiting_of_many(
+                story, RangeTxn{.then = {range_put("k"), first}, .otherwise = {get, first}}),
+            0);
+  EXPECT_EQ(most_waiting_of_many(story, Txn{.then = {TxnOp::get("k"), TxnOp::put("k", "v")}}), 0);
+  EXPECT_GT(most_waiting_of_many(story, RangeTxn{.then = {range_put("k"), either(list)}}), 50);
+  EXPECT_GT(most_waiting_of_many(story, Txn{.then = {TxnOp::list("k"), TxnOp::put("k", "v")}}), 50);
+}
+
+TEST(AnswerMemory, AStop_EndsTheWaits_AndWritesNothingOfThem) {
+  EtcdStory story(3);
+  story.world.isolate(1);
+  std::vector<CallPtr<TxnResult>> calls(100);
+  for (auto& call : calls)
+    call = story.world.request(1, Txn{.then = {TxnOp::list("k"), TxnOp::put("k", "v")}});
+  ASSERT_TRUE(story.world.run_until([&] { return waiting_for_memory(story) > 50; }, seconds{1}));
+  EXPECT_TRUE(story.world.stop(1));
+  for (const auto& call : calls) EXPECT_FALSE(story.finish(call));
+  EXPECT_EQ(story.finish(calls.back()).error().committed, Committed::kNo);
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim

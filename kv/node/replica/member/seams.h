@@ -118,6 +118,8 @@ struct NodeSeams {
   MergeTimer* merge_timer = nullptr;  // null except in the simulator
   /// Tells the host that a stop takes longer than usual, and still advances. It may be empty.
   std::function<void()> stop_advances;
+  /// Says, on the event loop, whether a server of the host holds too many unsent answers.
+  std::function<bool()> answers_pile_up = [] { return false; };
 };
 
 }  // namespace cairn::kv

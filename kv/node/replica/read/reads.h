@@ -35,7 +35,8 @@ class Reads {
  public:
   /// The kinds of large reads. Each has its own ReadBudget, because a scan waits for its pages, and
   /// a range may take long. kGathered is any other answer assembled from several partitions.
-  enum class Large { kLists, kPages, kRanges, kGathered };
+  /// kLogged is that of a transaction which goes through the log, and so waits for a quorum.
+  enum class Large { kLists, kPages, kRanges, kGathered, kLogged };
 
   /// Pinned scan snapshots may keep a quarter of `memory_bytes` alive in obsolete write buffers.
   /// Each kind of large read may reserve half of `memory_bytes`.
@@ -51,7 +52,7 @@ class Reads {
         writers_(runtime, leaders, replicas, data),
         pins_(runtime, replicas, data, memory_bytes / 4),
         budgets_{budget_in(memory_bytes), budget_in(memory_bytes), budget_in(memory_bytes),
-                 budget_in(memory_bytes)} {}
+                 budget_in(memory_bytes), budget_in(memory_bytes)} {}
 
   /// Reads a key. A revision that the partition has not reached fails with kBadRequest; the caller
   /// must first advance the partition to that revision.
@@ -121,7 +122,7 @@ class Reads {
   [[nodiscard]] ReadBudget& budget(Large kind) {
     return budgets_.at(static_cast<std::size_t>(kind));
   }
-  [[nodiscard]] const std::array<ReadBudget, 4>& budgets() const { return budgets_; }
+  [[nodiscard]] const std::array<ReadBudget, 5>& budgets() const { return budgets_; }
   [[nodiscard]] const ReadQueue& long_reads() const { return long_reads_; }
   [[nodiscard]] Pins& pins() { return pins_; }
   [[nodiscard]] const Pins& pins() const { return pins_; }
@@ -208,7 +209,7 @@ class Reads {
   ReadQueue long_reads_;
   WriterWaits writers_;
   Pins pins_;
-  std::array<ReadBudget, 4> budgets_;      // by Large
+  std::array<ReadBudget, 5> budgets_;      // by Large
   std::map<std::uint64_t, Local> locals_;  // by id
   std::uint64_t last_local_ = 0;
   Micros get_cost_{0};  // the moving average of a point get's time on the event loop

@@ -49,15 +49,20 @@ void RangeService::answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline,
                           Callback<RangeTxnResult> done) {
   if (const Freshness fresh{.eventual = txn.eventual}; measure(txn).writes == 0)
     return read_somewhere(std::move(txn), fresh, deadline, std::move(done));
-  if (auto refused = refuse_cluster()) return done(std::move(*refused));
   Command command = range_txn_command(txn);
   if (command.record.size() > kAnswerRecordBytesMax)
     return done(Error(Errc::kTooLarge, "the transaction takes more than 9 MiB in the log"));
   attach_auth_stamp(command, auth_stamp);
-  writes_.submit(group(), std::move(command), deadline,
-                 [done = std::move(done)](const Result<Answer>& applied) {
-                   done(applied ? range_txn_result_of(*applied) : applied.error());
-                 });
+  auto submit = [this, deadline, command = std::move(command)](Callback<Answer> answer) mutable {
+    if (auto refused = refuse_cluster()) return answer(std::move(*refused));
+    writes_.submit(group(), std::move(command), deadline, std::move(answer));
+  };
+  Callback<Answer> answered = [done = std::move(done)](const Result<Answer>& applied) {
+    done(applied ? range_txn_result_of(*applied) : applied.error());
+  };
+  const std::size_t bytes = memory_.bytes_for(txn);
+  if (bytes == 0) return submit(std::move(answered));
+  memory_.reserve(bytes, deadline, std::move(submit), std::move(answered));
 }
 
 void RangeService::run_steps(const Freshness& fresh, Micros deadline, Reads::ViewStep step,

@@ -10,14 +10,16 @@
 #include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/read/reads.h"
 #include "kv/node/replica/routing/routes.h"
+#include "kv/node/service/write/answer_memory.h"
 #include "kv/node/service/write/writes.h"
 
 namespace cairn::kv {
 
 class RangeService {
  public:
-  RangeService(const Routes& routes, FeatureLevels& levels, Reads& reads, Writes& writes)
-      : routes_(routes), levels_(levels), reads_(reads), writes_(writes) {}
+  RangeService(const Routes& routes, FeatureLevels& levels, Reads& reads, Writes& writes,
+               AnswerMemory& memory)
+      : routes_(routes), levels_(levels), reads_(reads), writes_(writes), memory_(memory) {}
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
   void answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline, Callback<RangeTxnResult> done);
@@ -39,6 +41,7 @@ class RangeService {
   FeatureLevels& levels_;
   Reads& reads_;
   Writes& writes_;
+  AnswerMemory& memory_;
   /// Caches how many keys remained after recent pages of paginated scans. A later page counts only
   /// the keys passed since then, perhaps at other nodes, so a whole scan takes linear time.
   std::deque<CountedRange> rests_;

@@ -1,13 +1,16 @@
 // Routes a write to the log. It uses two-phase commit if the write spans partitions. If the write
 // may depend on a lease or a fencing token in another partition, the steps for those come first.
-// Any other write is submitted directly.
+// Any other write is submitted directly. A transaction whose answer may be large first waits for
+// the memory.
 #pragma once
 
 #include <functional>
 #include <utility>
 
 #include "kv/command/codec/command.h"
+#include "kv/command/codec/txn_codec.h"
 #include "kv/node/replica/routing/routes.h"
+#include "kv/node/service/write/answer_memory.h"
 #include "kv/node/service/write/writes.h"
 #include "kv/node/two_phase/shares.h"
 
@@ -22,11 +25,24 @@ class WriteRouter {
     std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> after_prerequisites;
   };
 
-  WriteRouter(const Routes& routes, Writes& writes, Detours detours)
-      : routes_(routes), writes_(writes), detours_(std::move(detours)) {}
+  WriteRouter(const Routes& routes, Writes& writes, AnswerMemory& memory, Detours detours)
+      : routes_(routes), writes_(writes), memory_(memory), detours_(std::move(detours)) {}
 
   /// Routes the command. `group` owns the command's first key, or is its explicit target.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
+    const std::size_t bytes =
+        command.kind == CommandKind::kTxn ? memory_.bytes_for(command.txn) : 0;
+    if (bytes == 0) return route(group, std::move(command), deadline, std::move(done));
+    auto reserved = [this, deadline,
+                     command = std::move(command)](Callback<Answer> answer) mutable {
+      const raft::GroupId owner = routes_.group_of(first_key_of(command.txn));
+      route(owner, std::move(command), deadline, std::move(answer));
+    };
+    memory_.reserve(bytes, deadline, std::move(reserved), std::move(done));
+  }
+
+ private:
+  void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done) {
     if (spans_partitions(command, routes_.map()))
       return detours_.across_partitions(std::move(command), deadline, std::move(done));
     if (level_of(command) >= kCoordinationLevel && routes_.partitions() != 1)
@@ -34,9 +50,9 @@ class WriteRouter {
     writes_.submit(group, std::move(command), deadline, std::move(done));
   }
 
- private:
   const Routes& routes_;
   Writes& writes_;
+  AnswerMemory& memory_;
   const Detours detours_;
 };
 
