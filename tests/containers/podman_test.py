@@ -28,6 +28,7 @@ docker() {
   esac
 }
 kubectl() {
+  [ "$1" = exec ] || return 0  # replace_pods() does what the other commands do
   local words=()
   while [ "$1" != -- ]; do words+=("$1"); shift; done
   podman "${words[@]}" "${@:2}"
@@ -129,6 +130,8 @@ class Compose(Engine):
         self.sh(f"export CAIRN_ENDPOINTS={endpoints}; kvctl compact; {HEALTHY}; kvctl drain 2")
 
     def test_ABackupIsRestored_AndOneNodeRecovered(self) -> None:
+        self.sh(documented("Restore and recover", "kvctl backup"))
+        self.inside("cairn1", "kvctl put data/0 lost")
         self.sh(documented("Restore and recover", "compose.yaml down"))
         self.expect_all_items("cairn3")
         self.sh("podman rm -f -t 0 cairn1 cairn2")
@@ -213,8 +216,7 @@ class Pods(Engine):
         self.sh("kubectl exec cairn-0 -- kvctl backup - > monday.cairn")
         self.inside("cairn-0", "kvctl put data/0 lost")
         self.replace_pods(0, 1, 2, patch="kubernetes-offline.yaml")
-        steps = documented("Restore and recover", "kubernetes-offline.yaml")
-        self.sh(steps[steps.index("for "):steps.index("kubectl rollout undo")])
+        self.sh(documented("Restore and recover", "kubernetes-offline.yaml"))
         self.replace_pods(0, 1, 2)
         self.expect_all_items("cairn-2")
         self.sh("podman rm -f -t 0 cairn-0 cairn-1")

@@ -21,6 +21,8 @@ def as_test(block: pages.Block) -> str:
     definition, body = "", text
     if function := FUNCTION.search(block.text):
         definition, body = text, function[1] + ('(store, "7");' if function[2] else "(store);")
+        if function[1] == "forget_before":
+            body = "expect_only_older_keys_deleted(forget_before);"
     elif not USES_STORE.search(block.text) or OPENS_STORE.search(block.text):
         return ""
     name = re.sub(r"\W", "_", str(block))

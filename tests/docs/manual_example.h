@@ -39,6 +39,17 @@ class ManualExample : public testing::TestWithParam<std::uint32_t> {
     EXPECT_TRUE(cluster_.out_of_time());
   }
 
+  void expect_only_older_keys_deleted(void (*forget_before)(KeyValue&, const std::string&)) {
+    const std::map<std::string, bool> stays{
+        {"log", true},       {"log/2024", false},      {"log/2024-12-31", false},
+        {"log/2025", true},  {"log/2025-01-01", true}, {"log/2026", true},
+        {"login/2024", true}};
+    for (const auto& [key, is_kept] : stays) store.put(key, "v").value();
+    forget_before(store, "2025");
+    for (const auto& [key, is_kept] : stays)
+      EXPECT_EQ(store.get(key).value().has_value(), is_kept) << key;
+  }
+
   static std::string one_less(const std::optional<Item>& /*stock*/) { return "6"; }
 
  private:

@@ -345,7 +345,7 @@ Verb auth_verb() {
       "export CAIRN_TOKEN=$(kvctl auth init)\n"
       "  kvctl auth role set shop read,write shop/ read prices/\n"
       "  kvctl auth user set ann shop\n"
-      "  kvctl auth token create ann --ttl 30d > ann.token\n\n"
+      "  (umask 077; kvctl auth token create ann --ttl 30d > ann.token)\n\n"
       "actions (RIGHTS are read, write, lease, admin and backup, with commas; the prefix '' is all "
       "keys):";
   for (const AuthCommand& command : auth_commands()) example += "\n  " + auth_usage(command);

@@ -224,7 +224,7 @@ Verb backup_verb() {
       "backup",
       "[FILE|-]",
       "write a verified backup of all partitions",
-      "kvctl backup monday.cairn\n  kvctl backup - | gzip > monday.cairn.gz\n  kvctl backup --now",
+      "kvctl backup monday.cairn\n  kvctl backup --compress tuesday.cairn\n  kvctl backup --now",
       0,
       1,
       {switch_flag("force", "replace FILE if it exists"),
