@@ -237,7 +237,8 @@ TEST(AnswerMemory, OnlyWritesThatMayReturnManyItems_WaitForIt) {
             0);
   EXPECT_EQ(most_waiting_of_many(story, Txn{.then = {TxnOp::get("k"), TxnOp::put("k", "v")}}), 0);
   EXPECT_GT(most_waiting_of_many(story, RangeTxn{.then = {range_put("k"), either(list)}}), 50);
-  EXPECT_GT(most_waiting_of_many(story, Txn{.then = {TxnOp::list("k"), TxnOp::put("k", "v")}}), 50);
+  EXPECT_GT(most_waiting_of_many(story, Txn{.then = {TxnOp::list("k", 100), TxnOp::put("k", "v")}}),
+            50);
 }
 
 TEST(AnswerMemory, AStop_EndsTheWaits_AndWritesNothingOfThem) {
@@ -245,7 +246,7 @@ TEST(AnswerMemory, AStop_EndsTheWaits_AndWritesNothingOfThem) {
   story.world.isolate(1);
   std::vector<CallPtr<TxnResult>> calls(100);
   for (auto& call : calls)
-    call = story.world.request(1, Txn{.then = {TxnOp::list("k"), TxnOp::put("k", "v")}});
+    call = story.world.request(1, Txn{.then = {TxnOp::list("k", 100), TxnOp::put("k", "v")}});
   ASSERT_TRUE(story.world.run_until([&] { return waiting_for_memory(story) > 50; }, seconds{1}));
   EXPECT_TRUE(story.world.stop(1));
   for (const auto& call : calls) EXPECT_FALSE(story.finish(call));

@@ -60,7 +60,7 @@ class LargeAnswers(unittest.TestCase):
         self.assertEqual(len(result["items"]), 8)
 
     def test_transactions_with_large_answers_wait_or_are_refused(self):
-        reads = ([{"list": "big/"}], [{"get": f"big/{i}"} for i in range(8)])
+        reads = ([{"list": "big/", "limit": 8}], [{"get": f"big/{i}"} for i in range(8)])
         asked = [self.send(txn(*reads[i % 2], {"put": f"w/{i}", "value": "1"})) for i in range(100)]
         statuses = [head_of(connection).status for connection in asked]  # No body is read.
         self.assertEqual(set(statuses), {200, 429})

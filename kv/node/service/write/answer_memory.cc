@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <optional>
 #include <utility>
 
 #include "kv/command/codec/limits.h"
@@ -19,8 +18,7 @@ template <class Transaction>
 std::size_t items_of_larger_branch(const Transaction& txn);
 
 std::size_t items_returned_max(const TxnOp& op) {
-  if (op.kind == TxnOp::Kind::kList)
-    return std::optional<std::uint32_t>(op.limit).value_or(kTxnVisitsMax);
+  if (op.kind == TxnOp::Kind::kList) return std::uint32_t{op.limit};
   return op.kind == TxnOp::Kind::kGet || op.return_previous ? 1 : 0;
 }
 
