@@ -53,7 +53,6 @@ std::string Router::name_of(raft::GroupId group) const {
   return one_of_several ? map.group_name(group) : std::string();
 }
 
-/// Checks agreed() too, because reached() never rises on a node without replicas.
 void Router::name_local_cause(Error& error) const {
   if (links_.networked() || error.code == Errc::kOverloaded) return;
   const Error cause =
@@ -65,6 +64,7 @@ void Router::name_local_cause(Error& error) const {
   if (error.code == Errc::kNoLeader) error.code = cause.code;
 }
 
+/// Checks agreed() too, because reached() never rises on a node without replicas.
 bool Router::take_wide_sessions() const {
   return levels_.reached() >= kWideSessionsLevel || levels_.agreed() >= kWideSessionsLevel;
 }
