@@ -123,7 +123,7 @@ class AsyncClient:
                 step = await self._cluster.ask(
                     Request("DELETE", "/v1/kv", query, fence=fence, idempotency_key=write_key()))
             except CairnError as error:
-                if isinstance(error, BadRequestError) and query.pop("all", None):
+                if isinstance(error, BadRequestError) and query.pop("all", b""):
                     continue  # Nodes of 0.9.0 neither know nor need the parameter.
                 if deleted:
                     error.committed = "partial"
