@@ -348,7 +348,7 @@ class DuringAnUpgrade(Transfer):
         self.put("up/k00700", b"old", "?ttl=600")
         self.put("up/leased", b"old", f"?lease={self.lease()}")
         source = "".join(f"{key}={value}\n" for key, value in numbered("k", 1500))
-        self.refused(source, "--prefix", "up/", saying="upgrade_pending")
+        self.refused(source, "--prefix", "up/", "--timeout", "2s", saying="upgrade_pending")
         self.load("k00700=old\nleased=new", "--prefix", "up/")
         self.assertEqual(self.texts("up/"), {"k00700": "old", "leased": "new"})
 
