@@ -89,7 +89,7 @@ class Planner {
         options_(options),
         quotas_(session),
         ttls_unknown_until_(session.ttls_unknown_until()),
-        keeps_unknown_ttls_(ttls_unknown_until_ != 0 && session.keeps_ttls()) {}
+        keeps_ttls_(options.keeps_lifetimes && session.keeps_ttls()) {}
 
   Plan run() {
     const bool sees_all = options_.prune ? compare_whole_prefix() : compare_named_keys();
@@ -119,9 +119,10 @@ class Planner {
     bool sees_all = true;
     while (std::optional<Record> record = source_.next()) {
       const StoredItem* const now = present.find(record->key);
-      if (now == nullptr && present.is_filtered() && !may_read(record->key)) sees_all = false;
+      const bool is_hidden = now == nullptr && present.is_filtered() && !may_read(record->key);
+      if (is_hidden) sees_all = false;
       progress.show(compared_bytes_ += record->bytes(), source_.bytes());
-      compare(std::move(*record), now);
+      compare(std::move(*record), now, is_hidden);
     }
     return sees_all;
   }
@@ -185,7 +186,8 @@ class Planner {
     return parts.empty() || std::ranges::count(parts, ".git") > 0;
   }
 
-  void compare(Record&& record, const StoredItem* now) {
+  /// A hidden key is one that the user may not read, so it may exist although `now` is null.
+  void compare(Record&& record, const StoredItem* now, bool is_hidden = false) {
     const bool exists = now != nullptr;
     if (exists && is_unchanged(record, *now)) return plan_.add_unchanged();
     Change change{.action = exists ? Action::kUpdate : Action::kCreate};
@@ -205,10 +207,11 @@ class Planner {
       if (change.removes == Removal::kLease && ++off_lease_ == 1) first_off_lease_ = record.key;
       if (record.lease != 0 && !moves_leases()) ++turned_into_ttls_;
     }
-    if (exists && options_.keeps_lifetimes) {
-      record.lease = now->lease;
-      change.keeps_lifetime = now->lease != 0 || now->ttl_ms != 0 ||
-                              (keeps_unknown_ttls_ && now->revision <= ttls_unknown_until_);
+    if (options_.keeps_lifetimes) {
+      const bool may_have_ttl = exists ? now->revision <= ttls_unknown_until_ : is_hidden;
+      if (exists) record.lease = now->lease;
+      change.keeps_lifetime =
+          record.lease != 0 || (exists && now->ttl_ms != 0) || (may_have_ttl && keeps_ttls_);
     }
     change.record = std::move(record);
     plan_.add(change);
@@ -233,7 +236,7 @@ class Planner {
   const PlanOptions& options_;
   QuotaForecast quotas_;
   std::uint64_t ttls_unknown_until_;
-  bool keeps_unknown_ttls_;
+  bool keeps_ttls_;
   Plan plan_;
   std::uint64_t compared_bytes_ = 0;
   std::uint64_t turned_into_ttls_ = 0;

@@ -404,6 +404,19 @@ class Rights(Transfer):
         self.assertNotIn("in step", self.said)
 
 
+class WriteOnly(Transfer):
+    def test_a_key_that_the_user_cannot_read_keeps_its_ttl(self):
+        self.put("w/timed", b"1", "?ttl=600")
+        self.environment["CAIRN_TOKEN"] = self.kvctl("auth", "init").strip()
+        self.kvctl("auth", "role", "set", "blind", "write", "w/")
+        self.kvctl("auth", "user", "set", "bob", "blind")
+        bob = self.kvctl("auth", "token", "create", "bob").strip()
+        self.load("timed=2\nnew=2", "--prefix", "w/", "--token", bob)
+        self.assertEqual({key: (item["value"], "ttl" in item)
+                          for key, item in self.items("w/").items()},
+                         {b"timed": ("2", True), b"new": ("2", False)})
+
+
 class Intercepting(http.server.HTTPServer):
     """Passes requests to a living node, and calls `before` with each target first."""
 
