@@ -174,7 +174,7 @@ export class Transaction {
   put(key: Data, value: Data, options: Lifetime = {}): void {
     checkOptions("Transaction.put", options);
     let { ttl, lease } = options;
-    let keepTtl = options.keepTtl === false ? undefined : options.keepTtl;
+    let keepTtl: boolean | undefined = options.keepTtl === false ? undefined : options.keepTtl;
     // The key's present lifetime is that of this transaction's earlier write, if there is one.
     const earlier = this.#writes.get(toBinary(key)) as Lifetime | undefined;
     if (keepTtl && earlier) {
