@@ -106,7 +106,8 @@ assert.equal(warnings.splice(0).length, Object.keys(harmless).length);
 for (const write of writes) {
   await client.put("o/k", "1", { ttl: 600 });
   await write({ ttl: null, lease: null });
-  assert.equal((await client.get("o/k")).ttl, undefined);
+  // A put without a lifetime makes its key permanent, and an add leaves the ttl alone.
+  assert.equal((await client.get("o/k")).ttl === undefined, write !== writes[1]);
 }
 const plain = new Client(url, { token: null, timeoutMs: null });
 const none = { idempotencyKey: null, fence: null, signal: null };

@@ -130,7 +130,7 @@ class Keys:
         self.assertEqual(self.client.add("hits", 2, ttl=600), 2)
         self.assertAlmostEqual(self.client.get("hits").ttl, 600, delta=100)
         self.client.add("hits")
-        self.assertIsNone(self.client.get("hits").ttl)
+        self.assertTrue(500 < self.client.get("hits").ttl <= 600)
 
     def test_FieldsOfNewerServers_ArePassedOnOrIgnored(self):
         page = {"items": [wire_item("k", 5, ttl=1.5, novelty=[])], "next": None, "revision": 5,
