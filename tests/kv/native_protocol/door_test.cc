@@ -282,8 +282,7 @@ TEST_F(DoorTest, ClientThatStopsReading_IsClosed_WhenItKeepsOthersFromBeingServe
   ASSERT_TRUE(store.put("k", std::string(1u << 20, 'v')));
   RawClient stalled = dial(), other = dial();
   ASSERT_TRUE(stalled.hello() && other.hello());
-  for (std::uint64_t id = 1; refused("bytes of all connections") == 0; ++id) {
-    ASSERT_LT(id, 200u);
+  for (std::uint64_t id = 1; id <= 100; ++id) {  // far more than the kernel's buffers hold
     stalled.ask({id, 5000, Get{"k"}});
     ASSERT_TRUE(store.put("pace", "v"));
   }

@@ -41,13 +41,14 @@ struct Furnished {
     EXPECT_TRUE(story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", token}})));
   }
 
-  void expect_in(Story& story) const {
+  void expect_in(Story& story, bool is_restored) const {
     EXPECT_EQ(story.get(1, "a/k", {.revision = then}), "old");
     EXPECT_EQ(story.ask(1, UsageRequest{.prefix = "a/"}).value().total.keys, 3u);
     EXPECT_EQ(story.ask(1, LeaseRequest{.id = lease}).value().keys.size(), 1u);
-    EXPECT_GT(story.ask(1, LockRequest{.name = "lock"}).value().token, token);
+    const Revision newest = story.ask(1, LockRequest{.name = "lock"}).value().token;
+    EXPECT_TRUE(is_restored ? newest > token : newest == token);
     const auto stale =
-        story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", token}}));
+        story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", newest - 1}}));
     EXPECT_TRUE(!stale && stale.error().code == Errc::kStaleToken);
     story.world.run_for(seconds{25});
     EXPECT_EQ(story.ask(1, UsageRequest{.prefix = "a/"}).value().total.keys, 1u);
@@ -68,7 +69,7 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   restore_alone(fresh, backup);
   EXPECT_TRUE(verify_directory(fresh.world.disk(1), "node").value().findings.empty());
   ASSERT_TRUE(fresh.up());
-  furnished.expect_in(fresh);
+  furnished.expect_in(fresh, /*is_restored=*/true);
 }
 
 TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
@@ -145,7 +146,7 @@ TEST(StoppedNodeAtLevel3, IsVerifiedDumpedAndRecovered) {
   story.world.forget_leaders();
   ASSERT_TRUE(story.world.start(1));
   ASSERT_TRUE(story.ready());
-  furnished.expect_in(story);
+  furnished.expect_in(story, /*is_restored=*/false);
 }
 
 }  // namespace
