@@ -341,8 +341,11 @@ void Session::read() {
   using Expect = InBuffer::Expect;
   if (reading_ || end_of_input_) return;
   const bool takes_requests = !no_more_ && room();
-  if (takes_requests && reader_.phase() == RequestReader::Phase::kBody)
-    return read_some(host().over_budget() ? Expect::kHead : Expect::kBody);
+  if (takes_requests && reader_.phase() == RequestReader::Phase::kBody) {
+    // A larger buffer must be allocated and zeroed, which a small body should not pay for.
+    const bool is_large = reader_.may_lack_more_than(static_cast<std::size_t>(Expect::kHead));
+    return read_some(is_large && !host().over_budget() ? Expect::kBody : Expect::kHead);
+  }
   if (waits_.empty()) return takes_requests ? read_some(Expect::kHead) : void();
   // Only a read shows that the client of a waiting request has hung up.
   if (no_more_) in_.consume(in_.unread().size());

@@ -40,6 +40,10 @@ class RequestReader {
   [[nodiscard]] std::size_t body_bytes() const {
     return phase_ == Phase::kBody ? request_.body.capacity() : 0;
   }
+  /// Says whether more than so many bytes of that body may still come.
+  [[nodiscard]] bool may_lack_more_than(std::size_t bytes) const {
+    return chunked_ || remaining_ > bytes;
+  }
   /// The page that sends the request being read, as far as it is known.
   [[nodiscard]] const std::string& origin() const { return request_.origin; }
   /// Of the request being read, as far as its head says.
