@@ -169,7 +169,6 @@ int diff(const Context& context) {
   TextTable table({"PARTITION", "NODE", "KEY", "REVISION", "LEADER'S REVISION", "LEADER"});
   json::array reports;
   std::uint64_t differing = 0;  // keys
-  bool any = false;
   std::string text;
   int worst = kDone;
   for (const Compared& one : compare_all(context, targets)) {
@@ -186,7 +185,6 @@ int diff(const Context& context) {
     const bool quarantined = json_text(one.report, "quarantined") == "true";
     const bool sessions = json_text(one.report, "sessions") == "true";
     differing += keys;
-    any = any || keys > 0 || sessions;
     if (keys > 0 || quarantined || sessions || !json_array(one.report, "buckets").empty())
       text += "partition " + target.partition + ": node " + std::to_string(target.node) +
               " differs from node " + json_text(one.report, "against") + " in " +
@@ -195,7 +193,8 @@ int diff(const Context& context) {
     add_rows(one.report, table);
     reports.push_back(one.report);
   }
-  if (worst == kDone && text.empty() && !any) text = "no replica differs\n";
+  const bool any = !text.empty();
+  if (worst == kDone && !any) text = "no replica differs\n";
   const bool is_deep = context.settings.on("deep");
   text += what_was_compared(reports.size(), is_deep);
   if (differing > 0) text += "\n" + table.text();

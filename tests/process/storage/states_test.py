@@ -31,6 +31,23 @@ class MovingLeader(http.server.BaseHTTPRequestHandler):
     do_GET = do_POST = relay
 
 
+class WrongHashes(http.server.BaseHTTPRequestHandler):
+    """Plays a cluster in which node 2 has the leader's keys, but another state hash."""
+
+    def answer(self):
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        cluster = {"partitions": [{"id": 0, "leader": 1, "replicas": [{"node": 2}]}]}
+        report = {"partition": 0, "node": 2, "against": 1, "differing": "0", "buckets": [3]}
+        body = json.dumps(cluster if self.command == "GET" else report).encode()
+        self.send_response(200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_POST = answer
+
+
 class States(unittest.TestCase):
     def kvctl(self, cluster, *words):
         endpoints = ",".join(f"http://127.0.0.1:{n.http_port}" for n in cluster.nodes)
@@ -49,6 +66,16 @@ class States(unittest.TestCase):
             self.assertEqual(done.returncode, 0, done.stderr)
             reports = json.loads(done.stdout)["replicas"]
             self.assertEqual({r[side] for r in reports for side in ("node", "against")}, {1, 2, 3})
+
+    def test_diff_fails_for_a_replica_that_differs_in_no_key(self):
+        with http.server.HTTPServer(("127.0.0.1", 0), WrongHashes) as server:
+            threading.Thread(target=server.serve_forever, daemon=True).start()
+            done = subprocess.run([os.path.join(BIN, "kvctl"), "--output", "table", "--endpoints",
+                                   f"http://127.0.0.1:{server.server_port}", "diff"],
+                                  capture_output=True, text=True, timeout=60)
+            server.shutdown()
+        self.assertIn("node 2 differs from node 1 in 0 keys", done.stdout, done.stderr)
+        self.assertEqual(done.returncode, 1)
 
     def test_follower_with_another_state_is_named_and_healed(self):
         with Cluster(3) as cluster:
