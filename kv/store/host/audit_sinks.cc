@@ -7,6 +7,7 @@
 #include <system_error>
 #include <utility>
 
+#include "kv/store/host/store_files.h"
 #include "kv/store/port/audit_outputs.h"
 #include "wal/port/paths.h"
 #include "wal/posix_file_system.h"
@@ -18,10 +19,14 @@ namespace {
 /// was moved, removed or truncated without needing reopen().
 class AuditFile final : public AuditSink {
  public:
-  AuditFile(std::string path, const AuditOptions& options)
+  /// `home` is the data directory if the file lies in it and is to move with it, or else empty.
+  AuditFile(std::string path, const std::string& home, const AuditOptions& options)
       : path_(std::move(path)),
         bytes_max_(options.file_bytes_max),
-        files_kept_(options.files_kept) {}
+        files_kept_(options.files_kept) {
+    if (const auto pinned = files_.pin_directory(home)) pinned_home_ = *pinned;
+    file_ = make_appended_file(path_, home);
+  }
 
   /// Opens the file. On failure it returns false and sets errno, as do the private functions below
   /// that return a bool.
@@ -126,8 +131,9 @@ class AuditFile final : public AuditSink {
   const std::string path_;
   const std::uint64_t bytes_max_;
   const std::uint32_t files_kept_;
-  const std::unique_ptr<AppendedFile> file_ = make_appended_file(path_);
+  std::unique_ptr<AppendedFile> file_;
   wal::PosixFileSystem files_;
+  std::shared_ptr<const void> pinned_home_;
   std::uint64_t size_ = 0;
   bool may_end_in_a_line_ = false;
 };
@@ -160,7 +166,8 @@ std::string doubt_about_audit_file(const std::string& log) {
          ", and for that file ./" + log;
 }
 
-Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options) {
+Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options,
+                                                   const std::string& data_dir) {
   const std::optional<std::string> socket = syslog_socket_of(options.log);
   // Make the path absolute, since the program may change its directory later.
   std::error_code unknown;
@@ -169,7 +176,8 @@ Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options) 
     return Error(Errc::kConfiguration, "audit.log: the path is empty or cannot be found");
   if (socket) return open_audit_syslog(path);
   if (auto stream = open_audit_stream(options.log); !stream || *stream) return stream;
-  auto file = std::make_unique<AuditFile>(path, options);
+  const std::optional<std::string> inside = path_in_store(data_dir, path);
+  auto file = std::make_unique<AuditFile>(inside.value_or(path), inside ? data_dir : "", options);
   if (!file->open()) return Error(Errc::kConfiguration, "audit.log: " + audit_failure(path));
   return std::unique_ptr<AuditSink>(std::move(file));
 }

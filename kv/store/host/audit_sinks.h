@@ -20,7 +20,8 @@ namespace cairn::kv {
 [[nodiscard]] std::string doubt_about_audit_file(const std::string& log);
 
 /// Opens the sink that the options name, so that a wrong path shows at the start. The error is
-/// kConfiguration.
-[[nodiscard]] Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options);
+/// kConfiguration. A file inside `data_dir` stays in that very directory.
+[[nodiscard]] Result<std::unique_ptr<AuditSink>> open_audit_sink(const AuditOptions& options,
+                                                                 const std::string& data_dir = "");
 
 }  // namespace cairn::kv

@@ -16,7 +16,7 @@ AuditWriter::~AuditWriter() = default;
 Result<void> AuditWriter::open(const Options& options, net::AsioLoop& loop, std::string thread_name,
                                wal::ThreadExecutor::OnBroken broken) {
   if (options.audit.log.empty()) return {};
-  auto sink = open_audit_sink(options.audit);
+  auto sink = open_audit_sink(options.audit, options.data_dir);
   if (!sink) return sink.error();
   sink_ = std::move(*sink);
   const std::string doubt = doubt_about_audit_file(options.audit.log);

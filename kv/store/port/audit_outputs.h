@@ -38,8 +38,10 @@ class AppendedFile {
   [[nodiscard]] virtual bool sync() = 0;
 };
 
-/// Returns a file that is not open yet.
-[[nodiscard]] std::unique_ptr<AppendedFile> make_appended_file(const std::string& path);
+/// Returns a file that is not open yet. If `home` is not empty, `path` begins with it, and stays in
+/// the directory that is there now, as after wal::FileSystem::pin_directory().
+[[nodiscard]] std::unique_ptr<AppendedFile> make_appended_file(const std::string& path,
+                                                               const std::string& home);
 
 /// Opens the sink for stdout or stderr if `log` names one of them, and otherwise returns null.
 [[nodiscard]] Result<std::unique_ptr<AuditSink>> open_audit_stream(const std::string& log);

@@ -1,10 +1,12 @@
 // What a store does when its paths lead elsewhere than to a plain file or to its own directory.
 #include <sys/stat.h>
 
+#include <atomic>
 #include <fstream>
 #include <map>
 #include <sstream>
 
+#include "cairn/kv/backup_schedule.h"
 #include "cairn/kv/restore.h"
 #include "tests/kv/store/support.h"
 
@@ -65,6 +67,46 @@ TEST_F(StorePaths, ARemovedStore_WritesNowhere) {
     for (std::error_code raced; fs::exists(directory());) fs::remove_all(directory(), raced);
     fs::rename(directory("next"), directory());
   });
+}
+
+TEST_F(StorePaths, ALinkThatIsRepointedUnderLoad_GetsNoFile) {
+  fs::create_directory(directory("first"));
+  fs::create_directory_symlink("first", directory());
+  fs::create_directory(directory("next"));
+  fs::create_directory_symlink("next", directory("link"));
+  open();
+  std::atomic<int> compactions = 0;
+  const auto load = std::async(std::launch::async, [&] {
+    for (; compactions < 6; ++compactions, compactions.notify_all()) {
+      for (int i = 0; i < 20; ++i) (void)store().put(std::to_string(i), std::string(50'000, 'v'));
+      (void)store().compact();
+    }
+  });
+  compactions.wait(0);
+  fs::rename(directory("link"), directory());
+  load.wait();
+  close();
+  EXPECT_TRUE(fs::is_empty(directory("next")));
+}
+
+TEST_F(StorePaths, BackupsAndTheAuditLogInsideTheDirectory_MoveWithIt) {
+  fs::create_directory(directory());
+  Options audited = options();
+  audited.audit.log = directory("store/audit.log");
+  open(audited);
+  {
+    BackupSchedule schedule(store(), {.dir = directory("store/b"), .changes_every = seconds{100}});
+    schedule.flush(seconds{60}).value();
+    put("a", "1");
+    fs::rename(directory(), directory("first"));
+    fs::create_directory(directory());
+    store().reload_files();
+    (void)schedule.flush(seconds{2});  // It fails once the store has noticed.
+    (void)schedule.set_plan({.dir = directory("store/c"), .stop_timeout = seconds{0}});
+  }
+  close();
+  EXPECT_FALSE(fs::exists(directory("store/audit.log")));
+  EXPECT_FALSE(fs::exists(directory("store/b")) || fs::exists(directory("store/c")));
 }
 
 TEST_F(StorePaths, BackupToFile_FollowsALink_AndRefusesOneThatLeadsNowhere) {

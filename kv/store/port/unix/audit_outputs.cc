@@ -84,19 +84,29 @@ class SinkAtPath : public AuditSink, public Output {
 
 class UnixAppendedFile final : public AppendedFile, private Output {
  public:
-  explicit UnixAppendedFile(std::string path) : Output(std::move(path)) {}
+  UnixAppendedFile(const std::string& path, const std::string& home) : Output(path), name_(path) {
+    const int opened = wal::open_above_standard(
+        [&] { return ::open(home.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); });
+    if (opened < 0) return;
+    wal::close_in_children(opened);
+    home_ = opened;
+    name_.erase(0, path.find_first_not_of('/', home.size()));
+  }
+  ~UnixAppendedFile() override {
+    if (home_ != AT_FDCWD) ::close(home_);
+  }
 
   std::optional<std::uint64_t> open() override {
     const int flags = O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY;
-    if (!adopt(wal::open_above_standard([&] { return ::open(path().c_str(), flags, 0600); })) ||
-        ::fstat(descriptor(), &file_) != 0)
+    const auto open_by_name = [&] { return ::openat(home_, name_.c_str(), flags, 0600); };
+    if (!adopt(wal::open_above_standard(open_by_name)) || ::fstat(descriptor(), &file_) != 0)
       return std::nullopt;
     return static_cast<std::uint64_t>(file_.st_size);
   }
 
   [[nodiscard]] std::optional<std::uint64_t> size_at_path() const override {
     struct stat now {};
-    if (::stat(path().c_str(), &now) != 0 || now.st_ino != file_.st_ino ||
+    if (::fstatat(home_, name_.c_str(), &now, 0) != 0 || now.st_ino != file_.st_ino ||
         now.st_dev != file_.st_dev)
       return std::nullopt;
     return static_cast<std::uint64_t>(now.st_size);
@@ -123,6 +133,8 @@ class UnixAppendedFile final : public AppendedFile, private Output {
   bool sync() override { return port::sync_data(descriptor()) == 0; }
 
  private:
+  int home_ = AT_FDCWD;
+  std::string name_;  // the path from `home_` on
   struct stat file_ {};
 };
 
@@ -295,8 +307,8 @@ Result<std::unique_ptr<AuditSink>> opened(std::unique_ptr<SinkAtPath> sink) {
 
 }  // namespace
 
-std::unique_ptr<AppendedFile> make_appended_file(const std::string& path) {
-  return std::make_unique<UnixAppendedFile>(path);
+std::unique_ptr<AppendedFile> make_appended_file(const std::string& path, const std::string& home) {
+  return std::make_unique<UnixAppendedFile>(path, home);
 }
 
 Result<std::unique_ptr<AuditSink>> open_audit_stream(const std::string& log) {

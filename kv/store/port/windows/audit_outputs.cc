@@ -76,7 +76,8 @@ class AuditStream final : public AuditSink {
 
 }  // namespace
 
-std::unique_ptr<AppendedFile> make_appended_file(const std::string& path) {
+std::unique_ptr<AppendedFile> make_appended_file(const std::string& path,
+                                                 const std::string& /*home*/) {
   return std::make_unique<WindowsAppendedFile>(path);
 }
 
