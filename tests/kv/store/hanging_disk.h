@@ -20,9 +20,9 @@ class HangingDisk final : public wal::FileSystem {
     hangs_.notify_all();
   }
   void fail_writes() { fails_writes_ = true; }
-  /// These run before each write and each listing. Set them before the disk is used.
+  /// These run before each write, listing and read. Set them before the disk is used.
   std::function<void(const std::string& path, std::uint64_t from, std::uint64_t to)> before_write;
-  std::function<void()> before_list;
+  std::function<void()> before_list, before_read;
   /// Counts what the calling thread has written to any such disk.
   static inline thread_local int writes_of_this_thread = 0, syncs_of_this_thread = 0;
 
@@ -72,6 +72,7 @@ class HangingDisk final : public wal::FileSystem {
     }
     wal::Result<std::size_t> read_at(std::uint64_t offset,
                                      std::span<char> out) const noexcept override {
+      if (owner_.before_read) owner_.before_read();
       return file_->read_at(offset, out);
     }
     wal::Result<void> write_at(std::uint64_t offset,

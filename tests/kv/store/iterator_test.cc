@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "cairn/kv/ordered_key.h"
+#include "kv/store/host/store_impl.h"
+#include "tests/kv/store/hanging_disk.h"
 #include "tests/kv/store/threads.h"
 
 namespace cairn::kv {
@@ -36,6 +38,40 @@ TEST_P(IteratorTest, RangeFor_ShowsTheSnapshot_WhichItOutlives) {
   ASSERT_TRUE(store().remove_prefix("user/"));
   EXPECT_EQ(it.item().version, 1U);
   EXPECT_EQ(rest_of(std::move(it)), users);
+}
+
+TEST(StuckIterator, WhoseReadOfTheDiskHangs_StopsNoWriteAndNoFlush) {
+  static thread_local bool gets_stuck = false;
+  std::promise<void> is_stuck, goes_on;
+  const auto disk = std::make_shared<HangingDisk>();
+  disk->before_read = [&] {
+    if (!std::exchange(gets_stuck, false)) return;
+    is_stuck.set_value();
+    goes_on.get_future().wait();
+  };
+  Store store = StoreAccess::open({.data_dir = "/store", .partitions = 1}, disk).value();
+  const auto write_and_flush = [&](char letter) {
+    WriteBatch batch;
+    for (int i = 0; i < 1000; ++i) batch.put(std::to_string(i), std::string(200, letter));
+    return store.write(batch) && store.compact();
+  };
+  ASSERT_TRUE(write_and_flush('a'));
+  store.put("0", std::string(200, 'a')).value();
+  auto walk = std::async(std::launch::async, [&] {
+    int seen = 0;
+    for (Iterator it = store.snapshot().value().iterator(); it.valid(); it.next()) {
+      seen += it.value() == std::string(200, 'a') ? 1 : 0;
+      if (seen == 1) gets_stuck = true;
+    }
+    return seen;
+  });
+  EXPECT_EQ(is_stuck.get_future().wait_for(seconds{20}), std::future_status::ready);
+  auto writes =
+      std::async(std::launch::async, [&] { return write_and_flush('b') && write_and_flush('c'); });
+  EXPECT_EQ(writes.wait_for(seconds{20}), std::future_status::ready);
+  goes_on.set_value();
+  EXPECT_TRUE(writes.get());
+  EXPECT_EQ(walk.get(), 1000);
 }
 
 TEST_P(IteratorTest, ANewOne_ReadsNothing_AndAnyCallFindsItAtTheFirstItem) {
