@@ -16,7 +16,7 @@ std::optional<kv::Error> FakeBackend::refusal(const std::string& key,
   const auto at = items_.find(key);
   const kv::Revision current = at == items_.end() ? 0 : at->second.mod_revision;
   if ((options.if_absent && current != 0) ||
-      (options.if_revision != 0 && options.if_revision != current)) {
+      (options.if_revision.given() && options.if_revision != current)) {
     kv::Error error(kv::Errc::kRevisionMismatch);
     error.revision = current;
     return error;

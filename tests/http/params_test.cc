@@ -107,7 +107,8 @@ TEST_F(ParamsTest, Conditions_OfTheStore_AreOptions) {
     EXPECT_EQ(read.options.if_revision, 123u) << own;
     EXPECT_TRUE(read.beyond.empty()) << own;
   }
-  EXPECT_TRUE(terms("\"0\"", {}).options.if_absent);
+  const auto absent = terms("\"0\"", {}).options.if_revision;
+  EXPECT_TRUE(absent.given() && absent == 0);
   EXPECT_TRUE(terms({}, "*").options.if_absent);
   for (const char* list : {"*", "\"1\", \"2\"", "\"no,revision\"", "\"\""}) {
     EXPECT_FALSE(terms(list, {}).beyond.empty()) << list;

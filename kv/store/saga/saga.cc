@@ -145,7 +145,6 @@ SagaAnswer Saga::call(const Held& held) {
 /// program runs the saga; this waits for it and returns the state that it leaves.
 Result<Saga::Held> Saga::save(Held next) {
   WriteOptions only_on_top;
-  only_on_top.if_absent = next.revision == 0;
   only_on_top.if_revision = next.revision;
   const std::string value = next.record.text();
   only_on_top.idempotency_key = next.key + "@" + std::to_string(next.revision);

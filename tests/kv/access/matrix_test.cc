@@ -124,7 +124,7 @@ TEST_F(Matrix, ReadsAndWrites_A1) {
     call<ReadResult>("get", "r" + more,
                      [=](Node& n, auto done, auto who) { n.get("p/k", options, done, who); });
     call<ScanResult>("list", "r" + more, [=](Node& n, auto done, auto who) {
-      n.scan({.prefix = "p/", .read = options}, done, who);
+      n.scan({.prefix = "p/k", .read = options}, done, who);
     });
   }
   call<std::shared_ptr<const PartitionsView>>(
@@ -188,7 +188,7 @@ TEST_F(Matrix, Requests_A1) {
     request("lock", "l", LockRequest{.action = action, .name = "p/k"});
   request("lock inspection", "r", LockRequest{.name = "p/k"});
   request("list of leases", "L", LeaseListRequest());
-  request("list of locks", "r", LockListRequest{.prefix = "p/"});
+  request("list of locks", "r", LockListRequest{.prefix = "p/k"});
   request("initial watch", "r", EventsRequest{.watch = {.key = "p/k", .initial = true}});
   request("watch of a key", "r", EventsRequest{.watch = {.key = "p/k"}});
   request("watch of a range", "r", EventsRequest{.watch = {.start = "p/a", .end = "p/l"}});

@@ -87,7 +87,7 @@ class EveryCall {
     async_put(kv_, "put", "v", as("put"));
     async_remove(kv_, "remove", as("remove"));
     async_write(kv_, WriteBatch().put("write", "v").put("a", "v").put("b", "v"), as("write"));
-    async_remove_prefix(kv_, "remove_prefix", as("remove_prefix"));
+    async_remove_prefix(kv_, "remove_prefix", {.limit = 1000}, as("remove_prefix"));
     async_remove_all(kv_, "remove_all", as("remove_all"));
     async_get(kv_, "old", as("get"));
     async_get_many(kv_, {"old", "a"}, as("get_many"));

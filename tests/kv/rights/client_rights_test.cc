@@ -50,7 +50,7 @@ std::vector<CallCase> call_cases() {
       CAIRN_CALL(kRead, get("app/key")),
       CAIRN_CALL(kRead, read("app/key", {.consistency = Consistency::kEventual})),
       CAIRN_CALL(kRead, scan({.prefix = "app/"})),
-      CAIRN_CALL(kUser, for_each({.prefix = "app/"}, [](const Item&) { return true; })),
+      CAIRN_CALL(kRead, for_each({.prefix = "app/"}, [](const Item&) { return true; })),
       CAIRN_CALL(kRead, txn({.otherwise = {TxnOp::get("app/key")}})),
       CAIRN_CALL(kRead | kWrite, txn({.then = {TxnOp::add("app/count", 1)}})),
       CAIRN_CALL(kRead | kWrite, update("app/key", [](const auto&) { return "v"; })),

@@ -36,8 +36,8 @@ const std::vector<RouteCase> kRouteCases{
     {kWrite | kLease, "PUT", "/v1/kv/app/new?ttl=60"},
     {kWrite, "DELETE", "/v1/kv/app/new"},
     {kRead | kWrite, "DELETE", "/v1/kv/app/key?prev"},
-    {kUser, "GET", "/v1/kv?prefix=app/"},
-    {kUser, "GET", "/v1/kv"},
+    {kRead, "GET", "/v1/kv?prefix=app/"},
+    {kRead, "GET", "/v1/kv?end=other/"},
     {kWrite, "DELETE", "/v1/kv?prefix=app/new"},
     {kRead, "POST", "/v1/txn", R"({"else":[{"get":"app/key"}]})"},
     {kWrite, "POST", "/v1/txn", R"({"then":[{"put":"app/new","value":""}]})"},
@@ -46,7 +46,7 @@ const std::vector<RouteCase> kRouteCases{
     {kRead, "GET", "/v1/watch?prefix=app/&after=0"},
     {kLease, "POST", "/v1/leases", R"({"ttl":60,"near":"app/key"})"},
     {kLease, "GET", "/v1/leases"},
-    {kUser, "GET", "/v1/locks?prefix=app/"},
+    {kRead, "GET", "/v1/locks?prefix=app/"},
     {kRead, "GET", "/v1/watch?prefix=app/&initial"},
     {kLease, "GET", "/v1/leases/LEASE"},
     {kLease, "PUT", "/v1/leases/LEASE"},
@@ -192,6 +192,11 @@ TEST_F(RouteRights, EveryRoute_WithEveryRight) {
     }
   }
   FAIL() << "nobody could turn access control off";
+}
+
+TEST_F(RouteRights, ARangeThatIsPartlyReadable_ListsThatPart) {
+  furnish();
+  expect_as_due(person("nobody"), {kUser, "GET", "/v1/kv"}, {"GET", "/v1/kv", {}, ""});
 }
 
 TEST_F(RouteRights, HolderWhoMayNotRead_RenewsItsLockWithATtl) {

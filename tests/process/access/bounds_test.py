@@ -32,8 +32,8 @@ class Present(unittest.TestCase):
 
             listed = node.ask("POST", "/v1/txn", LIST, ann).json()["results"][0]["items"]
             self.assertEqual([item["key"] for item in listed], ["log/2", "log/3"])
-            for query, status in (("prefix=&end=log/3", 403), ("prefix=log/&end=3", 400),
-                                  ("prefix=log/&end=", 400),
+            for query, status in (("prefix=&end=log/3&all=true", 403), ("prefix=&end=log/3", 400),
+                                  ("prefix=log/&end=3", 400), ("prefix=log/&end=", 400),
                                   ("prefix=log/&start=log/2&end=log/4", 200)):
                 self.assertEqual(node.ask("DELETE", "/v1/kv?" + query, None, ann).status, status)
             misplaced = json.dumps({"then": [{"delete_prefix": "log/", "end": "log/2"}]})
