@@ -23,7 +23,10 @@ void KeptBackups::look(const BackupView& view) {
     const auto& [name, good] = one;
     if (good.node != view.node || std::ranges::binary_search(regular, name)) return false;
     // A rollback has made the store forget this backup, which is then spared.
-    if (const auto there = disk.exists(plan_.dir + '/' + name); there && *there) return true;
+    if (const auto there = disk.exists(plan_.dir + '/' + name); there && *there) {
+      if (rolled_back_ms_ == 0) world_.fail("BACKUP-KEPT: " + name + " is spared without a cause");
+      return true;
+    }
     if (regular.size() < plan_.keep)
       world_.fail("BACKUP-KEPT: " + name + " is pruned, and too few backups are left");
     else if (good.date_ms > std::max(span_from_ms + kSlackMs, rolled_back_ms_))

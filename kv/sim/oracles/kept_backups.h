@@ -2,7 +2,7 @@
 //
 // BACKUP-KEPT: a good regular backup goes only if `keep` others stay, and not long before it is
 // `keep` intervals old. One from before a rollback may go sooner, because the backups of the
-// abandoned past count too.
+// abandoned past count too. Only a rollback lets a node spare one.
 #pragma once
 
 #include <cstdint>

@@ -19,7 +19,8 @@ namespace {
 constexpr std::uint64_t kGrowthRoomMax = std::uint64_t{1} << 30;
 constexpr std::uint64_t kSparedInodesMin = 64, kSparedInodesMax = 10'000;
 constexpr std::uint64_t kSharedSpaceSlackMax = 64u << 20;
-constexpr std::string_view kExtraMarkSuffix = ".extra", kSparedMarkSuffix = ".spared";
+constexpr std::string_view kExtraMarkSuffix = ".extra", kSparedMarkSuffix = ".spared",
+                           kUnrecordedMarkSuffix = ".unrecorded";
 
 std::string spared_mark_name(const std::string& name) {
   return ('.' + name).append(kSparedMarkSuffix);
@@ -94,7 +95,8 @@ Result<void> prune_small_files(wal::FileSystem& files, const Pruning& job, Revis
   std::optional<Revision> unneeded;
   for (const std::string& name : *names) {
     if (name.starts_with(".cairn-") &&
-        (name.ends_with(kExtraMarkSuffix) || name.ends_with(kSparedMarkSuffix)) &&
+        (name.ends_with(kExtraMarkSuffix) || name.ends_with(kSparedMarkSuffix) ||
+         name.ends_with(kUnrecordedMarkSuffix)) &&
         !std::ranges::binary_search(*names, name.substr(1, name.rfind('.') - 1)))
       (void)files.remove(job.dir + '/' + name);
     if (changes.empty() || !is_full_backup_name(name, job.view.cluster) || is_spared(*names, name))
@@ -252,6 +254,20 @@ std::string extra_mark_name(const std::string& backup_name) {
   return ('.' + backup_name).append(kExtraMarkSuffix);
 }
 
+std::string unrecorded_mark_name(const std::string& backup_name) {
+  return ('.' + backup_name).append(kUnrecordedMarkSuffix);
+}
+
+void unmark_recorded_backup(ScheduleContext& context, const BackupStatus& before,
+                            const BackupStatus& after) {
+  // On a full disk the status may change in memory alone, and then keeps its version.
+  if (after.version == before.version || after.written_ms == before.written_ms) return;
+  wal::FileSystem& files = context.seams.files();
+  const std::string name = full_backup_name(context.view.cluster, after.written_ms);
+  const std::string mark = context.plan.dir + '/' + unrecorded_mark_name(name);
+  if (files.file_size(mark) && context.seams.make_durable()) (void)files.remove(mark);
+}
+
 Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::string& dir,
                                           std::uint64_t cluster) {
   FullBackupNames found;
@@ -285,12 +301,15 @@ Result<void> spare_unrecorded_backups(ScheduleContext& context, const std::strin
   const std::string last =
       full_backup_name(view.cluster, std::max(recorded.taken_ms, recorded.written_ms));
   const std::string now = full_backup_name(view.cluster, view.date_ms);
-  std::erase_if(spared, [&](const std::string& name) { return name <= last || name > now; });
+  std::erase_if(spared, [&](const std::string& name) {
+    return name <= last || name > now || files.file_size(dir + '/' + unrecorded_mark_name(name));
+  });
   if (spared.empty()) return {};
   const std::string oldest = dir + '/' + std::ranges::min(spared);
   if (const Result<FullBackup> base = read_backup_head(files, oldest))
     for (const ChangeHeader& named : list_change_files(files, dir, view.cluster))
       if (named.upto > base->revision) spared.push_back(change_file_name(named));
+  std::ranges::reverse(spared);  // If this is cut off, the next attempt finds the same oldest one.
   for (const std::string& name : spared) {
     const std::string mark = dir + '/' + spared_mark_name(name);
     if (const auto made = files.open(mark, wal::OpenMode::kCreate); !made)

@@ -82,6 +82,12 @@ struct FullBackupNames {
                                                         std::uint64_t cluster);
 /// Returns the name of the empty file that marks a backup as an extra one.
 [[nodiscard]] std::string extra_mark_name(const std::string& backup_name);
+/// Returns the name of the empty file that marks a backup until its store has recorded it. Without
+/// it, a store that died in between would take its own backup for an original's, and spare it.
+[[nodiscard]] std::string unrecorded_mark_name(const std::string& backup_name);
+/// Removes that marker if the status `after` has stored a backup that `before` lacks.
+void unmark_recorded_backup(ScheduleContext& context, const BackupStatus& before,
+                            const BackupStatus& after);
 
 /// Marks the full backups in `dir` that are newer than the `recorded` one, and the change files
 /// behind them, so that they are never pruned and do not count for BackupPlan::keep. This store did

@@ -163,6 +163,7 @@ void FullBackups::follow_status() {
   const std::optional<Result<BackupStatus>> stored = record_.take();
   const BackupStatus& seen = stored && *stored ? **stored : view_.full;
   if (seen.version != status_.version) renewal_seen_ = context_.now;
+  unmark_recorded_backup(context_, status_, seen);
   if (seen.taken_ms != status_.taken_ms) {
     must_prune_ = true;
     last_regular_.clear();

@@ -123,6 +123,8 @@ void Schedule::await_directory() {
 /// directory look old. A node that writes a backup spares them by itself (FullBackupJob).
 void Schedule::spare_files_of_original(const BackupView& before) {
   const BackupView& view = context_.view;
+  // A node that has just started has not read the status yet, so its own files would look unknown.
+  if (before.full.version == 0) return;
   if (context_.plan.dir.empty() || context_.written_ms != 0 || before.cluster != view.cluster ||
       view.full.taken_ms == before.full.taken_ms || view.full.node == view.node)
     return;

@@ -93,12 +93,12 @@ struct BackupStory : Story {
     const Names names = world.disk(id).list(dir).value();
     for (const std::string& name : names) world.disk(id).remove(dir + '/' + name).value();
   }
-  /// Node 1 goes back to a copy, but for its backup directory.
-  void put_back(wal::MemoryFileSystem::Image copy) {
-    world.crash(1, CrashKind::kProcess);
-    for (const auto& [path, bytes] : world.disk(1).image().files)
+  /// The node goes back to a copy, but for its backup directory.
+  void put_back(wal::MemoryFileSystem::Image copy, NodeId id = 1) {
+    world.crash(id, CrashKind::kProcess);
+    for (const auto& [path, bytes] : world.disk(id).image().files)
       if (path.starts_with("b/")) copy.files[path] = bytes;
-    world.disk(1).load(std::move(copy));
+    world.disk(id).load(std::move(copy));
     world.forget_leaders();
   }
   /// Files must give way, but saving goes on.

@@ -255,6 +255,60 @@ TEST(ScheduledBackups, AProgramThatIsAlwaysCutOffWhileItShips_PilesNoBackupsUp) 
   EXPECT_EQ(s.histories().at(0).backups, 1u);
 }
 
+TEST(ScheduledBackups, AProgramThatDiesBeforeItRecordsItsBackups_SparesNone) {
+  BackupStory s(1);
+  s.plan.changes_every = {};
+  for (int run = 0; run < 4; ++run) {
+    const Names before = s.files(".cairn");
+    s.start();
+    ASSERT_TRUE(s.world.run_until([&] { return s.files(".cairn") != before; }, seconds{60}));
+    s.world.crash(1, CrashKind::kProcess);
+  }
+  s.start();
+  s.await([&] { return s.view().full.taken_ms != 0; });
+  s.world.run_for(seconds{5});
+  EXPECT_EQ(s.files(".spared"), Names());
+  EXPECT_FALSE(s.has('.' + s.files(".cairn").back() + ".unrecorded"));
+  EXPECT_LT(s.files(".unrecorded").size(), s.plan.keep);
+  EXPECT_LE(s.files(".cairn").size(), s.plan.keep);
+}
+
+TEST(ScheduledBackups, AFormerWriterThatRestarts_DoesNotSpareItsOwnBackups) {
+  BackupStory s(3);
+  s.plan.every = seconds{10};
+  s.start_and_catch_up();
+  const NodeId writer = s.view().full.node, other = writer % 3 + 1;
+  s.world.crash(writer, CrashKind::kProcess);
+  s.await([&] { return s.view(other).full.node != writer; });
+  s.start();
+  s.await([&] { return s.view(writer).full.taken_ms == s.view(other).full.taken_ms; });
+  s.world.run_for(seconds{5});
+  EXPECT_EQ(s.files(".spared", writer), Names());
+}
+
+TEST(ScheduledBackups, InACopyOfACluster_ANodeSparesTheOriginalsFiles_WhenAnotherWritesFirst) {
+  BackupStory s(3);
+  s.start_and_catch_up();
+  const NodeId writer = s.view().full.node, other = writer % 3 + 1;
+  const auto back_up_at = [&](NodeId id) {
+    s.await([&] {
+      return s.finish(s.world.request(id, BeginBackupRequest{.by_schedule = true})).has_value();
+    });
+    s.world.run_for(seconds{3});
+  };
+  std::map<NodeId, wal::MemoryFileSystem::Image> copies;
+  for (const NodeId id : s.world.running()) copies[id] = s.world.disk(id).image();
+  s.save("a");
+  back_up_at(writer);
+  const std::string of_original = s.files(".cairn", writer).back();
+  for (auto& [id, copy] : copies) s.put_back(std::move(copy), id);
+  s.plan.changes_every = {};
+  s.start();
+  s.world.run_for(seconds{5});
+  for (const NodeId id : {other, writer, writer}) back_up_at(id);
+  EXPECT_TRUE(s.has(of_original, writer));
+}
+
 TEST(ScheduledBackups, AtLevel9_RestartsOfferTheUnshippedBackupAgain) {
   BackupStory s(1, kNinthLevel);
   s.plan.changes_every = {};

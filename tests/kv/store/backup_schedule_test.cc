@@ -121,7 +121,7 @@ TEST_F(BackupScheduleTest, TheNextProcessShipsWhatWasLeft_AndOverlappingFilesDoN
   EXPECT_EQ(get("before"), "0");
 }
 
-TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksAreFree) {
+TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksStayTakenUnlessEnded) {
   open_with_log();
   const LeaseId known = store().grant_lease(seconds{600}).value().id;
   const Lock held = store().lock("job", {.ttl = seconds{600}}).value();
@@ -135,8 +135,9 @@ TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksAreFree) {
   EXPECT_EQ(restore_as("middle", {.at = middle}).value().losses.of_later_leases, 1u);
   EXPECT_EQ(item("known").lease, known);
   EXPECT_GT(item("later").ttl, seconds{800});
+  EXPECT_FALSE(store().lock("job", {.wait = seconds{0}}));
+  restore_as("permanent", {.end_locks = true, .leased_ttl = seconds{0}}).value();
   EXPECT_TRUE(store().lock("job", {.wait = seconds{0}}));
-  restore_as("permanent", {.leased_ttl = seconds{0}}).value();
   EXPECT_EQ(item("long").ttl.count(), 0);
   EXPECT_EQ(restore_as("skipped", {.skip_leased = true}).value().items, 1u);
 }
@@ -238,14 +239,13 @@ TEST_F(BackupScheduleTest, ADirectoryThatIsAway_ShowsInTheStatusAndInFlush_Until
 
 TEST_F(BackupScheduleTest, ACopyOfTheStore_SparesTheOriginalsNewerFiles_AndPrunesItsOwn) {
   namespace fs = std::filesystem;
+  std::string newest;
   const auto back_up = [&](const std::string& name) {
     open(options(name));
     BackupSchedule schedule(store(), {.dir = directory("b"), .every = seconds{1}, .keep = 1});
-    const auto last_file = [&] { return store().status().backup.file; };
-    const std::string before = last_file();
-    while (last_file() == before) schedule.flush(seconds{60}).value();
+    while (store().status().backup.file <= newest) schedule.flush(seconds{60}).value();
     schedule.flush(seconds{60}).value();
-    return last_file();
+    return newest = store().status().backup.file;
   };
   const std::string shared = back_up("store");
   close();
