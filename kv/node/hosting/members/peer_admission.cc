@@ -135,10 +135,6 @@ void PeerAdmission::on_hello(const net::Hello& hello, const std::function<void(V
   else
     taken_at_.erase(hello.node);
   const Judgement judgement = judge_hello(hello);
-  if (judgement.verdict == Verdict::kUnknownNode && hello.to == runtime_.self() && !hello.rejoin &&
-      hello.founding.cluster_id == 0 &&
-      std::ranges::count(listed_strangers(), hello.node, &Member::id) != 0)
-    newcomers_.try_emplace(hello.node, runtime_.now());
   const bool may_enter = judgement.verdict == Verdict::kAccepted || hello.rejoin;
   const bool too_old = may_enter && levels_.refuses(hello);
   links_.set_too_old(hello.node, too_old);
@@ -287,6 +283,16 @@ std::vector<Member> PeerAdmission::listed_strangers() const {
   return strangers;
 }
 
+/// A stranger is refused before on_hello(), so only its dialling shows that it runs.
+void PeerAdmission::on_dialled(const net::Hello& hello) {
+  suspension_.dialled_by(hello);
+  if (std::ranges::count(listed_strangers(), hello.node, &Member::id) == 0) return;
+  if (hello.founding.cluster_id == 0 && !hello.rejoin)
+    newcomers_.try_emplace(hello.node, runtime_.now());
+  else
+    newcomers_.erase(hello.node);
+}
+
 void PeerAdmission::add_listed_nodes() {
   if (newcomers_.empty() || adding_ || !life_.works()) return;
   const std::vector<Member> strangers = listed_strangers();
@@ -318,8 +324,8 @@ std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
     return NodeWarning{
         "--cluster is not in effect yet, because this directory has bootstrapped a cluster alone" +
             std::string(is_alone ? " and holds its only copy" : "") +
-            ": start the other nodes with empty directories, and it adds them as kvctl member add" +
-            strangers + " would; or take them off the list",
+            ": it adds new nodes once they run, as kvctl member add" + strangers +
+            " would; if they have data, check whether this directory is an old copy",
         is_alone};
   const auto is_listed = [this](const ClusterNode& node) {
     return node.id != runtime_.self() &&

@@ -57,6 +57,7 @@ class PeerAdmission {
         suspension_(suspension) {}
 
   [[nodiscard]] net::Hello make_hello(NodeNumber to, net::Channel channel) const;
+  void on_dialled(const net::Hello& hello);
   void on_hello(const net::Hello& hello, const std::function<void(Verdict)>& verdict);
   /// Builds the reply to a refused handshake. If this cluster has replaced the sender's cluster
   /// (kvctl recover), the reply says so. Its verdict is then kWiped, so that older releases
