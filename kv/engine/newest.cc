@@ -3,6 +3,7 @@
 #include <atomic>
 #include <string>
 
+#include "kv/command/codec/lifetime_word.h"
 #include "kv/engine/view.h"
 
 namespace cairn::kv {
@@ -28,12 +29,21 @@ EngineResult<std::optional<Item>> read_newest_item(const Database& database, con
       if (const OwnershipPtr now = ownership.get(); now && !now->owned.contains(key))
         return EngineError::kMoved;
     auto item = read_item_at(database, nullptr, group.id, generation, key);
-    if (item && *item && (*item)->ttl.count() != 0) {
-      const Moment newest;
+    if (item && *item && lifetime_word(**item) != 0) {
+      // Hiding needs one moment: a tick may remove the item and its deadline between two reads.
+      const Moment moment = hides_expired(groups) ? database.moment() : nullptr;
+      if (moment) item = read_item_at(database, moment, group.id, generation, key);
       const TtlCountdown ttls{
-          database, newest, group.id, generation,
+          database,
+          groups,
+          moment,
+          group.id,
+          generation,
           groups.shown_time_ms(group.id, group.timers.shown().now_ms, groups.clock_ms())};
-      if (auto done = ttls.apply_to(**item); !done) return done.error();
+      if (item && moment)
+        if (auto done = ttls.hide_if_expired(*item); !done) return done.error();
+      if (item && *item)
+        if (auto done = ttls.apply_to(**item); !done) return done.error();
     }
     if (published_generation(group) == generation && ownership.epoch() == epoch) return item;
   }

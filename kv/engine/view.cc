@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "kv/command/codec/lease_id.h"
+#include "kv/command/codec/lifetime_word.h"
 #include "kv/command/util/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/lease_records.h"
@@ -72,6 +74,20 @@ std::optional<std::size_t> visit(std::string_view key, std::string_view record, 
 
 }  // namespace
 
+bool hides_expired(const Groups& groups) {
+  constexpr std::uint64_t kLateMs = 1000;
+  if (!groups.lease_time_runs_on) return false;
+  const std::uint64_t clock_ms = groups.clock_ms();
+  bool is_late = false;
+  groups.for_each([&](const Group& group) {
+    const Timers::Shown timers = group.timers.shown();
+    const std::int64_t now_ms = group.timers.time_at(clock_ms);
+    is_late = is_late || (timers.count != 0 && std::cmp_greater(now_ms, timers.earliest_ms) &&
+                          static_cast<std::uint64_t>(now_ms) - timers.earliest_ms > kLateMs);
+  });
+  return is_late;
+}
+
 EngineResult<std::optional<Item>> read_item_at(const Database& database, const Moment& moment,
                                                raft::GroupId group, std::uint64_t generation,
                                                std::string_view key) {
@@ -116,6 +132,39 @@ EngineResult<void> TtlCountdown::apply_to(PackedItems& items) const {
   return {};
 }
 
+EngineResult<bool> TtlCountdown::has_expired(std::string_view key, std::uint64_t lifetime) const {
+  if (lifetime == 0) return false;
+  const LeaseId id = lease_in_word(lifetime);
+  std::string full_key = space_prefix(group, generation, id != 0 ? Space::kLease : Space::kKeyLife);
+  full_key += id != 0 ? numbered_key(id) : std::string(key);
+  std::string bytes;
+  const EngineResult<bool> found = database.get(full_key, &bytes, moment);
+  if (!found || !*found) return found;
+  KeyLifeRecord life;
+  LeaseRecord lease;
+  if (!(id != 0 ? decode_record(bytes, lease) : decode_record(bytes, life)))
+    return {boost::system::in_place_error, database.corrupt()};
+  if (id == 0) return life.deadline_ms <= now_ms;
+  const raft::GroupId home = partition_group(home_of(id));
+  if (lease.ended() || lease.branch == 0 || home == group)
+    return lease.ended() || lease.deadline_ms <= now_ms;
+  // Only the granting partition knows the deadline of a lease.
+  const EngineResult<GroupRecord> head = read_group(database, moment, home);
+  if (!head && head.error() == EngineError::kNoGroup) return false;
+  if (!head) return {boost::system::in_place_error, head.error()};
+  const std::uint64_t home_ms = groups.shown_time_ms(home, head->lease_elapsed, groups.clock_ms());
+  return TtlCountdown{database, groups, moment, home, head->generation, home_ms}.has_expired(
+      key, lifetime);
+}
+
+EngineResult<void> TtlCountdown::hide_if_expired(std::optional<Item>& item) const {
+  if (!item) return {};
+  const EngineResult<bool> expired = has_expired(item->key, lifetime_word(*item));
+  if (!expired) return expired.error();
+  if (*expired) item.reset();
+  return {};
+}
+
 std::shared_ptr<SnapshotView::Heads> SnapshotView::NewestHeads::of(const FrozenDatabase& state) {
   const std::lock_guard lock(mutex_);
   if (!heads_ || at_ != state.buffer.at) heads_ = std::make_shared<Heads>();
@@ -147,9 +196,15 @@ boost::system::result<std::optional<Item>> SnapshotView::get(raft::GroupId group
   const Moment frozen = moment();
   auto item = read_item_at(database_, frozen, group, record->generation, key);
   if (!item || !*item) return item;
-  const TtlCountdown ttls{database_, frozen, group, record->generation,
+  const TtlCountdown ttls{database_,
+                          groups_,
+                          frozen,
+                          group,
+                          record->generation,
                           groups_.shown_time_ms(group, record->lease_elapsed, made_at_ms_)};
   if (auto done = ttls.apply_to(**item); !done) return done.error();
+  if (hides_expired_)
+    if (auto done = ttls.hide_if_expired(*item); !done) return done.error();
   return item;
 }
 
@@ -192,6 +247,7 @@ boost::system::result<std::optional<Item>> SnapshotView::get_at(raft::GroupId gr
     if (auto owned = check_owned_at(*record->ownership, key, revision); !owned)
       return owned.error();
   if (auto kept = check_kept(group, *record, revision); !kept) return kept.error();
+  if (hides_expired_ && revision >= record->last_change) return get(group, key);
   return get_past(group, *record, key, revision);
 }
 
@@ -300,7 +356,7 @@ boost::system::result<Page> SnapshotView::scan(raft::GroupId group, const Range&
 
 /// A group that also stores keys of other groups, as during a split, is left to scan().
 std::unique_ptr<ItemCursor> SnapshotView::cursor(raft::GroupId group, const Range& range) const {
-  const Head* const record = lasting_ ? head_or_null(group) : nullptr;
+  const Head* const record = lasting_ && !hides_expired_ ? head_or_null(group) : nullptr;
   if (record == nullptr) return nullptr;
   if (const EngineResult<Shown> shown = shown_by(*record, range); !shown || *shown) return nullptr;
   return ItemCursor::open(database_, *lasting_,
@@ -332,7 +388,7 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
                                               const Range& range, const Shown& shown) const {
   const Moment frozen = moment();
   Page page;
-  if (range.count_only && !shown && range.end == prefix_end(range.start)) {
+  if (range.count_only && !shown && !hides_expired_ && range.end == prefix_end(range.start)) {
     const auto counted = counted_keys(database_, frozen, group, record, range.start);
     if (!counted) return counted.error();
     page.count = counted->value_or(0);
@@ -342,9 +398,18 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
   const std::string prefix = space_prefix(group, record.generation, Space::kCurrent);
   ParkedCursor kept = cursor_for(prefix, range, frozen);
   Cursor& cursor = *kept.cursor;
+  const TtlCountdown ttls{database_,
+                          groups_,
+                          frozen,
+                          group,
+                          record.generation,
+                          groups_.shown_time_ms(group, record.lease_elapsed, made_at_ms_)};
   for (; cursor.valid() && within(range, cursor.key());
        range.reverse ? cursor.prev() : cursor.next()) {
-    if (shown && !shown->contains(cursor.key())) {
+    const auto meta = hides_expired_ ? parse_stored_item(cursor.value()) : std::nullopt;
+    const EngineResult<bool> expired = meta ? ttls.has_expired(cursor.key(), meta->lease) : false;
+    if (!expired) return expired.error();
+    if (*expired || (shown && !shown->contains(cursor.key()))) {
       passed += cursor.key().size() + cursor.value().size();
       if (passed <= kPassedBytesMax) continue;
       page.more = page.interrupted = true;
@@ -370,8 +435,6 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
     lasting_->park(std::move(kept));
   }
   if (range.revision != 0) return page;
-  const TtlCountdown ttls{database_, frozen, group, record.generation,
-                          groups_.shown_time_ms(group, record.lease_elapsed, made_at_ms_)};
   if (auto done = ttls.apply_to(page.items); !done) return done.error();
   return page;
 }

@@ -17,6 +17,10 @@
 
 namespace cairn::kv {
 
+/// Says whether a store that counts its closed time is far behind with expiry, as on a full disk or
+/// just after a long pause. Reads then hide what has expired, although it is still stored.
+[[nodiscard]] bool hides_expired(const Groups& groups);
+
 class SnapshotView final : public EngineView {
   struct Heads;
 
@@ -36,6 +40,7 @@ class SnapshotView final : public EngineView {
       : database_(database),
         groups_(groups),
         made_at_ms_(groups.clock_ms()),
+        hides_expired_(hides_expired(groups)),
         gaps_(gaps),
         brief_(life == Life::kBrief ? database.moment() : nullptr),
         lasting_(life == Life::kLasting ? database.lasting_moment() : nullptr),
@@ -97,6 +102,7 @@ class SnapshotView final : public EngineView {
   const Database& database_;
   const Groups& groups_;
   const std::uint64_t made_at_ms_;
+  const bool hides_expired_;  // It is decided before the moment is taken, since expiry goes on.
   const LocalGaps& gaps_;
   const Moment brief_;  // One of these two is null.
   const std::shared_ptr<const LastingMoment> lasting_;
@@ -106,6 +112,7 @@ class SnapshotView final : public EngineView {
 /// Tells what is left of the ttls of a group's present items at the lease time `now_ms`.
 struct TtlCountdown {
   const Database& database;
+  const Groups& groups;
   const Moment& moment;  // null reads the newest state
   raft::GroupId group = 0;
   std::uint64_t generation = 0;
@@ -116,6 +123,9 @@ struct TtlCountdown {
   /// These two replace each ttl by what is left of it.
   [[nodiscard]] EngineResult<void> apply_to(Item& item) const;
   [[nodiscard]] EngineResult<void> apply_to(PackedItems& items) const;
+  /// Says whether the ttl or the lease in an item's lifetime word has run out.
+  [[nodiscard]] EngineResult<bool> has_expired(std::string_view key, std::uint64_t lifetime) const;
+  [[nodiscard]] EngineResult<void> hide_if_expired(std::optional<Item>& item) const;
 };
 
 /// An item by its full key, as of `moment` or now.

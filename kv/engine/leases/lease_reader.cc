@@ -142,6 +142,10 @@ Timers::Shown LeaseReader::timers(raft::GroupId group) const {
   return known != nullptr ? known->timers.shown() : Timers::Shown();
 }
 
+void LeaseReader::show_time(raft::GroupId group, std::uint64_t now_ms) const {
+  if (Group* const known = groups_.find(group)) known->timers.set_pace(now_ms, groups_.clock_ms());
+}
+
 std::uint32_t LeaseReader::changes_of(raft::GroupId group, std::string_view lock) const {
   const Group* const known = groups_.find(group);
   return known != nullptr ? known->timers.changes_of(lock) : 0;

@@ -2,6 +2,7 @@
 #include <cerrno>
 
 #include "cairn/kv/sim/cluster.h"
+#include "kv/engine/leases/lease_reader.h"
 #include "tests/kv/leases/stories.h"
 
 namespace cairn::kv::sim {
@@ -87,17 +88,24 @@ class LoneStory : public Story {
  public:
   static constexpr milliseconds kToday = 24h * 600;
 
-  explicit LoneStory(bool pauses = false)
-      : Story(newest(1, 1, [pauses](Options& options) {
+  explicit LoneStory(bool pauses = false, std::uint32_t partitions = 1)
+      : Story(newest(1, 1, [=](Options& options) {
+          options.partitions = partitions;
           options.peer.clear();
           options.cluster.clear();
           options.pause_expiry_while_closed = pauses;
         })) {}
 
   void open_at(milliseconds date) {
+    start_at(date);
+    expire_overdue();
+  }
+  void start_at(milliseconds date) {
     if (world.running(1)) world.crash(1, CrashKind::kProcess);
     world.set_wall_offset(1, date.count());
     ASSERT_TRUE(up() && at_level());
+  }
+  void expire_overdue() {
     bool has_expired = false;
     world.node(1).expire_overdue([&](const Result<void>&) { has_expired = true; });
     ASSERT_TRUE(world.run_until([&] { return has_expired; }, 10s));
@@ -130,15 +138,40 @@ TEST(ClosedTime, Counts_UnlessTheOptionPausesIt) {
 }
 
 TEST(ClosedTime, AResetClockAddsNothing_AndNeitherDoesItsCorrection) {
-  LoneStory story;
+  for (const milliseconds reset : {0ms, -milliseconds(SimClock::kWallStartMs)}) {
+    LoneStory story;
+    story.open_at(LoneStory::kToday);
+    story.put_for("k", 60min);
+    story.open_at(reset);
+    EXPECT_EQ(story.minutes_of("k"), 60);
+    story.open_at(LoneStory::kToday + 5h);
+    EXPECT_EQ(story.minutes_of("k"), 60);
+    story.open_at(LoneStory::kToday + 5h + 10min);
+    EXPECT_EQ(story.minutes_of("k"), 50);
+  }
+}
+
+TEST(ClosedTime, WhatAFullDiskKeepsFromBeingRemoved_IsHidden) {
+  LoneStory story(false, 4);
   story.open_at(LoneStory::kToday);
-  story.put_for("k", 60min);
-  story.open_at(0ms);
-  EXPECT_EQ(story.minutes_of("k"), 60);
-  story.open_at(LoneStory::kToday + 5h);
-  EXPECT_EQ(story.minutes_of("k"), 60);
-  story.open_at(LoneStory::kToday + 5h + 10min);
-  EXPECT_EQ(story.minutes_of("k"), 50);
+  const LeaseRequest grant{.action = LeaseRequest::Action::kGrant, .ttl = 10min};
+  const LeaseId lease = story.ask(1, grant).value().id;
+  for (const char* key : {"a", "b", "c", "d", "leased"})
+    ASSERT_TRUE(story.finish(story.world.put(1, key, "v", {.lease = lease})));
+  story.put_for("brief", 10min);
+  story.put_for("long", 60min);
+  story.start_at(LoneStory::kToday + 20min);
+  story.world.allow_failure(1);
+  story.world.disk(1).fail_changes(1, ENOSPC);
+  story.expire_overdue();
+  const ReadOptions eventual{.consistency = Consistency::kEventual};
+  for (const std::string key : {"brief", "leased", "long"})
+    EXPECT_EQ(story.get(1, key, eventual), key == "long" ? "v" : "-") << key;
+  const auto page = story.finish(story.world.scan(1, {.limit = 1, .read = eventual})).value();
+  EXPECT_EQ(page.items.at(0).key, "long");
+  EXPECT_EQ(story.finish(story.world.scan(1, {.count_only = true, .read = eventual}))->count, 1U);
+  const raft::GroupId group = story.world.node(1).ring("brief").partition + 1;
+  EXPECT_LT(story.world.node(1).engine()->leases().timers(group).now_ms, 60'000U) << "no tick ran";
 }
 
 TEST(ClosedTime, TheFirstOpenThatCounts_AddsNothing) {
@@ -174,6 +207,7 @@ TEST(LoneStore, APutOutlastsAPauseOfItsProcess) {
 TEST(LoneStore, APutThatCannotBeLogged_NamesTheCause) {
   LoneStory story;
   story.open_at(LoneStory::kToday);
+  story.world.allow_failure(1);
   story.world.disk(1).fail_changes(1, EACCES);
   const Error error = story.finish(story.world.put(1, "k", "v")).error();
   EXPECT_NE(error.detail.find("Permission denied"), std::string::npos) << error;

@@ -1,5 +1,4 @@
 #include "kv/node/hosting/disk/node_storage.h"
-#include "kv/node/hosting/runtime/lease_pace.h"
 
 #include <algorithm>
 #include <chrono>
@@ -13,6 +12,7 @@
 #include "kv/engine/storage/database.h"
 #include "kv/node/hosting/disk/background_sync.h"
 #include "kv/node/hosting/disk/recovery.h"
+#include "kv/node/hosting/runtime/lease_pace.h"
 #include "kv/node/replica/member/seams.h"
 
 namespace cairn::kv {

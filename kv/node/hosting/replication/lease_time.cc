@@ -29,13 +29,14 @@ void LeaseTime::recall(std::uint64_t cluster_id) {
   if (!counts_closed_time(runtime_.options())) return;
   wal::FileSystem& files = *runtime_.seams().files;
   const std::string& dir = runtime_.options().data_dir;
+  std::uint64_t since_ms = runtime_.date_ms();
+  // Entries under a reset clock may bear no date, so the next start would count their time again.
+  if (since_ms < kFirstTrueDateMs) return (void)remove_marker(files, dir, Marker::kCountedSince);
   const std::string own = std::to_string(cluster_id) + " ";
   const auto stored = read_marker(files, dir, Marker::kCountedSince);
-  std::uint64_t since_ms = runtime_.date_ms();
   if (const std::string text = stored ? stored->value_or("") : ""; text.starts_with(own))
     std::from_chars(text.data() + own.size(), text.data() + text.size(), since_ms);
-  else if (since_ms < kFirstTrueDateMs ||
-           !write_marker(files, dir, Marker::kCountedSince, own + std::to_string(since_ms)))
+  else if (!write_marker(files, dir, Marker::kCountedSince, own + std::to_string(since_ms)))
     return;  // Expiry pauses once more, and the next start tries again.
   counted_since_ms_ = since_ms;
 }

@@ -16,6 +16,8 @@ namespace {
 constexpr std::uint64_t kCheckpointMs = 600;
 /// A store that counts its closed time loses none. It needs checkpoints only for its backups.
 constexpr std::uint64_t kRareCheckpointMs = 60'000;
+/// Opening waits no longer for expiry. Reads hide what is left, but writes still find it.
+constexpr Micros kCatchUpMax = std::chrono::seconds{1};
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
 /// The minimum time between two batches of expiry entries, so every second tick() is skipped. With
 /// many leases some timer is always due, mostly just to be rearmed.
@@ -49,7 +51,15 @@ void LeaseExpiry::tick() {
 }
 
 void LeaseExpiry::catch_up(Micros began, std::function<void()> done) {
-  if (!life_.works() || life_.lacks_room() || tick_failed_) return done();
+  if (!life_.serves_reads() || !storage_.has_engine()) return done();
+  if (!life_.works() || life_.lacks_room() || tick_failed_ ||
+      runtime_.now() >= began + kCatchUpMax) {
+    // No entry may have carried the closed time yet, and reads need it to hide what has expired.
+    const Engine& engine = storage_.engine();
+    for (const auto& [group, replica] : replicas_)
+      engine.leases().show_time(group, driver_.lease_time().after_restart_ms(group, engine));
+    return done();
+  }
   tick();
   const auto is_behind = [&](const auto& one) {
     const Timers::Shown timers = storage_.engine().leases().timers(one.first);

@@ -32,8 +32,8 @@ class LeaseExpiry {
 
   /// Must be called about ten times a second while busy(), and otherwise at least once a second.
   void tick();
-  /// Calls `done` once all that was due at `began` has expired, or as soon as the log takes no
-  /// ticks.
+  /// Calls `done` once all that was due at `began` has expired, after a second at most, or as soon
+  /// as the log takes no ticks.
   void catch_up(Micros began, std::function<void()> done);
   /// Says whether the last tick() found timers in a group that this node leads.
   [[nodiscard]] bool busy() const { return busy_; }
