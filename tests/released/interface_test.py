@@ -199,6 +199,8 @@ def versions() -> Topics:
 
 def json_fields(value: object, path: str = "") -> Iterator[str]:
     if isinstance(value, dict):
+        if "mod_revision" in value and "ttl" in value:  # What is left of it is seldom whole.
+            value = {**value, "ttl": float(value["ttl"])}
         for name, inner in value.items():
             yield from json_fields(inner, f"{path}.{name}".replace(" ", "+"))
     elif isinstance(value, list):

@@ -397,7 +397,7 @@ class FromFourthRelease(Upgrade, unittest.TestCase):
     @staticmethod
     def newer_write(node):
         """A request that needs level 7. Without its end it would delete all keys."""
-        return node.ask("DELETE", "/v1/kv?prefix=&end=a")
+        return node.ask("DELETE", "/v1/kv?prefix=&end=a&all=true")
 
 
 class FromFifthRelease(Upgrade, unittest.TestCase):
