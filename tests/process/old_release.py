@@ -50,6 +50,15 @@ def old_kvd(commit):
     return os.environ.get(f"CAIRN_KVD_{commit}") or build(commit, os.path.join(builds, commit))
 
 
+def old_kvctl(commit):
+    """Returns the kvctl beside the release's kvd, and builds it if it is missing."""
+    programs = os.path.dirname(old_kvd(commit))
+    if not os.path.exists(os.path.join(programs, "kvctl")):
+        subprocess.run(["cmake", "--build", os.path.dirname(programs), "--target", "kvctl"],
+                       check=True)
+    return os.path.join(programs, "kvctl")
+
+
 def link_with_client(commit, source, program):
     """Builds a program with the headers and libraries of the tree that the release's kvd is in."""
     tree = os.path.dirname(os.path.dirname(old_kvd(commit)))

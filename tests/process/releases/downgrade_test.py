@@ -8,7 +8,7 @@ import unittest
 
 from cluster import read_all, wait_until
 from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
-                         MixedCluster, old_kvd)
+                         MixedCluster, old_kvctl)
 from releases.upgrade_test import NEWEST, levels, refused_start
 
 
@@ -129,9 +129,9 @@ class BackToNinthRelease(unittest.TestCase):
         node.old, cluster.flags = True, []
         for source in (file, folder):
             shutil.rmtree(node.data_dir)
-            subprocess.run([os.path.join(os.path.dirname(old_kvd(NINTH)), "kvctl"), "restore",
-                            source, "--data-dir", node.data_dir, "--id", "1", "--cluster",
-                            f"1={node.peer}"], check=True, capture_output=True)
+            subprocess.run([old_kvctl(NINTH), "restore", source, "--data-dir", node.data_dir,
+                            "--id", "1", "--cluster", f"1={node.peer}"],
+                           check=True, capture_output=True)
             cluster.start()
             item = node.get("kept").json()
             self.assertEqual((item["value"], 3000 < item["ttl"] <= 3600), ("2", True))
