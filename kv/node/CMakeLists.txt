@@ -67,6 +67,7 @@ cairn_library(kv_node
   service/write/catch_up_pacer.cc
   service/write/write_pacer.cc
   service/write/log_window.cc
+  service/write/write_router.cc
   service/write/writes.cc
   two_phase/coordinator.cc
   watch/change_record.cc

@@ -57,7 +57,7 @@ struct Services : NodeParts {
   Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
                 levels, router,  forwarder,  conflicts, pacer,   map_waits};
   AnswerMemory answer_memory{life, runtime, membership, reads.budget(Reads::Large::kLogged)};
-  WriteRouter write_router{routes, writes, answer_memory, write_detours()};
+  WriteRouter write_router{routes, levels, writes, answer_memory, write_detours()};
 
   // Revisions, reads and watches.
   ClosedRevisions closed_revisions{closing_needs()};

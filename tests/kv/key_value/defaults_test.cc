@@ -90,6 +90,16 @@ TEST_P(Contract, Conditions_HoldOrAreRefused) {
   EXPECT_EQ(kv().get(key("a")).value().value().value, "theirs");
 }
 
+TEST_P(Contract, APlainAdd_KeepsItsKeysLifetime) {
+  const LeaseId lease = kv().grant_lease(std::chrono::hours{1}).value().id;
+  kv().put(key("timed"), "1", {.ttl = std::chrono::hours{1}}).value();
+  kv().put(key("leased"), "1", {.lease = lease}).value();
+  kv().txn({.then = {TxnOp::add(key("timed"), 1)}}).value();
+  kv().transact([&](Transaction& t) { t.add(key("leased"), 1); }).value();
+  EXPECT_GT(kv().get(key("timed")).value().value().ttl, std::chrono::minutes{50});
+  EXPECT_EQ(kv().get(key("leased")).value().value().lease, lease);
+}
+
 TEST(Defaults, ASlowTransaction_IsToldOfItsFunction) {
   Store store = store_with_keys(0);
   const auto slow = [&store](Transaction& t) {

@@ -48,6 +48,10 @@ class FeatureLevels {
   [[nodiscard]] FeatureLevel reached() const;
   /// Returns the highest level that all members support, which a leader may propose now.
   [[nodiscard]] FeatureLevel agreed() const;
+  /// Says whether a member is known to keep the cluster below this level.
+  [[nodiscard]] bool is_held_below(FeatureLevel level) {
+    return admit_at(level, nullptr).has_value();
+  }
   /// Returns the newest form of admin messages that every peer reads.
   [[nodiscard]] WireForm peer_form() const {
     return reached() >= kTaggedAdminLevel ? WireForm::kTagged : WireForm::kPositional;

@@ -22,19 +22,6 @@ Result<Reply> txn_reply(Result<TxnResult>&& result) {
   return Reply(std::move(*result));
 }
 
-/// Sets `keep_ttl` of each add that is given no lifetime, and says whether there is one.
-bool set_keep_ttl_of_plain_adds(TxnBody& txn, bool keep_ttl) {
-  bool found = false;
-  for (auto* const branch : {&txn.then, &txn.otherwise}) {
-    for (TxnOp& op : *branch) {
-      if (op.kind != TxnOp::Kind::kAdd || adds_with_lifetime(op)) continue;
-      op.keep_ttl = keep_ttl;
-      found = true;
-    }
-  }
-  return found;
-}
-
 }  // namespace
 
 void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline,
@@ -56,10 +43,6 @@ void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, Auth
   const bool logged = writes || levels_.reached() < level_of(command);
   attach_auth_stamp(command, auth_stamp);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
-  const bool adds =
-      writes && levels_.agreed() >= kKeepTtlLevel && set_keep_ttl_of_plain_adds(command.txn, true);
-  if (adds && !command.idempotency_key.empty() && !command.txn.attempt)
-    return add_with_key(group, std::move(command), deadline, std::move(done));
   if (logged) return through_log(group, std::move(command), deadline, std::move(done));
   if (routes_.partitions() == 1)
     return read(group, std::move(command.txn), deadline,
@@ -113,20 +96,6 @@ void Transactions::through_log(raft::GroupId group, Command&& command, Micros de
                    if (!answer) return done(std::move(answer).error());
                    done(txn_reply(txn_result_of(*answer)));
                  });
-}
-
-/// `keep_ttl` is part of what an idempotency key compares, and releases up to 0.9.0 do not set it.
-/// So a mismatch may be the retry of a request that such a node took, which must get its answer.
-void Transactions::add_with_key(raft::GroupId group, Command&& command, Micros deadline,
-                                Callback<Reply> done) {
-  const auto as_before = std::make_shared<Command>(command);
-  through_log(group, std::move(command), deadline,
-              [=, this, done = std::move(done)](Result<Reply> reply) {
-                if (reply || reply.error().code != Errc::kIdempotencyMismatch)
-                  return done(std::move(reply));
-                set_keep_ttl_of_plain_adds(as_before->txn, false);
-                through_log(group, std::move(*as_before), deadline, done);
-              });
 }
 
 void Transactions::answer_peer(raft::GroupId group, Txn&& txn, Micros deadline,

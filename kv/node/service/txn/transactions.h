@@ -33,7 +33,6 @@ class Transactions {
 
  private:
   void through_log(raft::GroupId group, Command&& command, Micros deadline, Callback<Reply> done);
-  void add_with_key(raft::GroupId group, Command&& command, Micros deadline, Callback<Reply> done);
   void read(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
   void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "kv/command/codec/command.h"
-#include "kv/command/codec/txn_codec.h"
+#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/service/write/answer_memory.h"
 #include "kv/node/service/write/writes.h"
@@ -25,23 +25,27 @@ class WriteRouter {
     std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> after_prerequisites;
   };
 
-  WriteRouter(const Routes& routes, Writes& writes, AnswerMemory& memory, Detours detours)
-      : routes_(routes), writes_(writes), memory_(memory), detours_(std::move(detours)) {}
+  WriteRouter(const Routes& routes, FeatureLevels& levels, Writes& writes, AnswerMemory& memory,
+              Detours detours)
+      : routes_(routes),
+        levels_(levels),
+        writes_(writes),
+        memory_(memory),
+        detours_(std::move(detours)) {}
 
   /// Routes the command. `group` owns the command's first key, or is its explicit target.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
-    const std::size_t bytes =
-        command.kind == CommandKind::kTxn ? memory_.bytes_for(command.txn) : 0;
-    if (bytes == 0) return route(group, std::move(command), deadline, std::move(done));
-    auto reserved = [this, deadline,
-                     command = std::move(command)](Callback<Answer> answer) mutable {
-      const raft::GroupId owner = routes_.group_of(first_key_of(command.txn));
-      route(owner, std::move(command), deadline, std::move(answer));
-    };
-    memory_.reserve(bytes, deadline, std::move(reserved), std::move(done));
+    if (command.kind == CommandKind::kTxn)
+      return keep_lifetimes(group, std::move(command), deadline, std::move(done));
+    route(group, std::move(command), deadline, std::move(done));
   }
 
  private:
+  /// Submits a transaction, whose adds keep their keys' lifetimes unless they are given others.
+  void keep_lifetimes(raft::GroupId group, Command&& command, Micros deadline,
+                      Callback<Answer> done);
+  void reserve_answer(raft::GroupId group, Command&& command, Micros deadline,
+                      Callback<Answer> done);
   void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done) {
     if (spans_partitions(command, routes_.map()))
       return detours_.across_partitions(std::move(command), deadline, std::move(done));
@@ -51,6 +55,7 @@ class WriteRouter {
   }
 
   const Routes& routes_;
+  FeatureLevels& levels_;
   Writes& writes_;
   AnswerMemory& memory_;
   const Detours detours_;
