@@ -75,16 +75,9 @@ std::optional<std::size_t> visit(std::string_view key, std::string_view record, 
 }  // namespace
 
 bool hides_expired(const Groups& groups) {
-  constexpr std::uint64_t kLateMs = 1000;
   if (!groups.lease_time_runs_on) return false;
-  const std::uint64_t clock_ms = groups.clock_ms();
   bool is_late = false;
-  groups.for_each([&](const Group& group) {
-    const Timers::Shown timers = group.timers.shown();
-    const std::int64_t now_ms = group.timers.time_at(clock_ms);
-    is_late = is_late || (timers.count != 0 && std::cmp_greater(now_ms, timers.earliest_ms) &&
-                          static_cast<std::uint64_t>(now_ms) - timers.earliest_ms > kLateMs);
-  });
+  groups.for_each([&](const Group& group) { is_late = is_late || group.timers.has_backlog(); });
   return is_late;
 }
 

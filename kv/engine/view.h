@@ -17,8 +17,8 @@
 
 namespace cairn::kv {
 
-/// Says whether a store that counts its closed time is far behind with expiry, as on a full disk or
-/// just after a long pause. Reads then hide what has expired, although it is still stored.
+/// Says whether a store that counts its closed time has yet to remove what expired before it was
+/// opened. Only then do reads hide expired keys, since writes still find them.
 [[nodiscard]] bool hides_expired(const Groups& groups);
 
 class SnapshotView final : public EngineView {

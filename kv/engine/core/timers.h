@@ -37,6 +37,13 @@ class Timers {
   }
 
   // Any thread may use the following.
+  /// Notes that the store has opened at the lease time `now_ms`, without firing all that was due.
+  void leave_backlog(std::uint64_t now_ms) { backlog_ms_.store(now_ms, std::memory_order_relaxed); }
+  /// Says whether a timer that was due then may still wait.
+  [[nodiscard]] bool has_backlog() const {
+    const Shown timers = shown();
+    return timers.count != 0 && timers.earliest_ms < backlog_ms_.load(std::memory_order_relaxed);
+  }
   /// Estimates the lease time at `clock_ms`. It is negative before the first set_pace().
   [[nodiscard]] std::int64_t time_at(std::uint64_t clock_ms) const {
     return static_cast<std::int64_t>(clock_ms) + lead_ms_.load(std::memory_order_relaxed);
@@ -61,7 +68,7 @@ class Timers {
   static std::size_t bucket_of(std::string_view name) { return hash128(name).low % kBuckets; }
 
   std::uint64_t changed_ = 0;  // a bit for each bucket
-  std::atomic<std::uint64_t> shown_now_ms_{0}, shown_earliest_ms_{0};
+  std::atomic<std::uint64_t> shown_now_ms_{0}, shown_earliest_ms_{0}, backlog_ms_{0};
   std::atomic<std::int64_t> lead_ms_{INT64_MIN};
   std::atomic<std::uint32_t> shown_count_{0};
   std::array<std::atomic<std::uint32_t>, kBuckets> shown_changes_{};

@@ -142,8 +142,11 @@ Timers::Shown LeaseReader::timers(raft::GroupId group) const {
   return known != nullptr ? known->timers.shown() : Timers::Shown();
 }
 
-void LeaseReader::show_time(raft::GroupId group, std::uint64_t now_ms) const {
-  if (Group* const known = groups_.find(group)) known->timers.set_pace(now_ms, groups_.clock_ms());
+void LeaseReader::hide_overdue(raft::GroupId group, std::uint64_t now_ms) const {
+  Group* const known = groups_.find(group);
+  if (known == nullptr) return;
+  known->timers.set_pace(now_ms, groups_.clock_ms());
+  known->timers.leave_backlog(now_ms);
 }
 
 std::uint32_t LeaseReader::changes_of(raft::GroupId group, std::string_view lock) const {

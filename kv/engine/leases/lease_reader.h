@@ -24,8 +24,9 @@ class LeaseReader {
 
   /// Returns all zeros for a group that is not here.
   [[nodiscard]] Timers::Shown timers(raft::GroupId group) const;
-  /// Lets reads count on from this lease time until the next entry. It changes no stored state.
-  void show_time(raft::GroupId group, std::uint64_t now_ms) const;
+  /// Lets reads count on from this lease time, and hide what has expired until all that is due now
+  /// is removed. It changes no stored state.
+  void hide_overdue(raft::GroupId group, std::uint64_t now_ms) const;
   /// See Timers::changes_of().
   [[nodiscard]] std::uint32_t changes_of(raft::GroupId group, std::string_view lock) const;
 

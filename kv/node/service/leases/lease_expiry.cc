@@ -57,7 +57,7 @@ void LeaseExpiry::catch_up(Micros began, std::function<void()> done) {
     // No entry may have carried the closed time yet, and reads need it to hide what has expired.
     const Engine& engine = storage_.engine();
     for (const auto& [group, replica] : replicas_)
-      engine.leases().show_time(group, driver_.lease_time().after_restart_ms(group, engine));
+      engine.leases().hide_overdue(group, driver_.lease_time().after_restart_ms(group, engine));
     return done();
   }
   tick();
