@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
+#include <string>
+#include <tuple>
 #include <utility>
 
 #include "kv/command/codec/footprint.h"
@@ -23,6 +26,7 @@ PageInProgress::PageInProgress(const Command& command, std::span<const UseHome> 
     : bytes_max_(bytes_max) {
   std::size_t next = 0, bounds_bytes = 0;
   std::optional<TxnPart> part;
+  std::map<std::tuple<bool, std::string, std::string>, std::size_t> positions;  // in `reads_`
   for_each_key_use(command, [&](const KeyUse& use) {
     const std::size_t position = next++;
     if (position == missing.use) part = use.part;
@@ -30,8 +34,8 @@ PageInProgress::PageInProgress(const Command& command, std::span<const UseHome> 
       return;
     WantedRead read = wanted_read(use);
     if (position == missing.use) read.range.start = missing.from;
-    const auto same = std::ranges::find(reads_, name_of_read(read), name_of_read);
-    if (same != reads_.end()) return widen_read(*same, read);
+    const auto [same, is_new] = positions.emplace(name_of_read(read), reads_.size());
+    if (!is_new) return widen_read(reads_[same->second], read);
     bounds_bytes += read.range.start.size() + read.range.end.size();
     reads_.push_back(std::move(read));
     homes_.push_back(homes[position]);
@@ -53,6 +57,7 @@ Gathered PageInProgress::finish() && {
   Gathered page;
   PageRoom room(bytes_max_);
   const auto fits = [&](const RemoteItem& remote) { return room.take(remote); };
+  const std::map<ReadName, RemoteRange*> ranges = ranges_by_name(answers_);
   for (const WantedRead& read : reads_) {
     if (room.is_full()) break;
     if (read.limit == 0) {
@@ -62,9 +67,10 @@ Gathered PageInProgress::finish() && {
         page.keys.push_back(*found);
       continue;
     }
-    const auto found = std::ranges::find(answers_.ranges, read.range, &RemoteRange::range);
-    if (found == answers_.ranges.end()) break;
-    RemoteRange range{read.range, std::move(found->items), std::move(found->unknown_from)};
+    const auto found = ranges.find(name_of_read(read));
+    if (found == ranges.end()) break;
+    RemoteRange& answer = *found->second;
+    RemoteRange range{read.range, std::move(answer.items), std::move(answer.unknown_from)};
     if (const auto cut = std::ranges::find_if_not(range.items, fits); cut != range.items.end()) {
       range.unknown_from = cut->item.key;
       range.items.erase(cut, range.items.end());

@@ -59,6 +59,10 @@ void merge_by_key(std::vector<RemoteItem>&& more, std::vector<RemoteItem>& all) 
                      [](const auto& a, const auto& b) { return a.item.key < b.item.key; });
 }
 
+ReadName name_of_range(const KeyRange& range) {
+  return {true, range.start, range.end};
+}
+
 void merge_range(RemoteRange&& more, std::size_t limit, RemoteRange& all) {
   merge_by_key(std::move(more.items), all.items);
   const auto unknown_from = [&all](const std::string& key) {
@@ -145,14 +149,25 @@ void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gather
   merge_by_key(std::move(answer.keys), all.keys);
   std::ranges::copy(answer.ended_leases, std::back_inserter(all.ended_leases));
   std::ranges::move(answer.quotas, std::back_inserter(all.quotas));
+  if (answer.ranges.empty()) return;
+  std::map<ReadName, std::size_t> limits;
+  for (const WantedRead& read : asked)
+    if (read.limit != 0) limits.emplace(name_of_read(read), read.limit);
+  // The names in `places` point into the ranges, which therefore must not move.
+  all.ranges.reserve(all.ranges.size() + answer.ranges.size());
+  std::map<ReadName, RemoteRange*> places = ranges_by_name(all);
   for (RemoteRange& more : answer.ranges) {
-    auto known = std::ranges::find(all.ranges, more.range, &RemoteRange::range);
-    if (known == all.ranges.end()) known = all.ranges.insert(known, {more.range});
-    const auto read = std::ranges::find_if(asked, [&more](const WantedRead& one) {
-      return one.limit != 0 && one.range == more.range;
-    });
-    merge_range(std::move(more), read != asked.end() ? read->limit : 0, *known);
+    const ReadName name = name_of_range(more.range);
+    RemoteRange*& known = places[name];
+    if (known == nullptr) known = &all.ranges.emplace_back(RemoteRange{more.range});
+    merge_range(std::move(more), limits[name], *known);
   }
+}
+
+std::map<ReadName, RemoteRange*> ranges_by_name(Gathered& gathered) {
+  std::map<ReadName, RemoteRange*> places;
+  for (RemoteRange& one : gathered.ranges) places.emplace(name_of_range(one.range), &one);
+  return places;
 }
 
 StampRequest decision_stamps(raft::GroupId decider, const PartitionMap& map) {

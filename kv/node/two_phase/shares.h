@@ -48,6 +48,8 @@ void widen_read(WantedRead& read, const WantedRead& other);
 /// Adds a participant's answer to those of the others. Of each range it keeps only as many items as
 /// were `asked` for, so the sum does not grow with the number of partitions.
 void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gathered& all);
+/// Indexes the gathered ranges by the names of the reads that ask for them.
+[[nodiscard]] std::map<ReadName, RemoteRange*> ranges_by_name(Gathered& gathered);
 
 /// Returns the revisions (a residue class) reserved for transactions that group `decider` commits.
 [[nodiscard]] StampRequest decision_stamps(raft::GroupId decider, const PartitionMap& map);
