@@ -234,5 +234,26 @@ TEST(ListedNodes, AreAddedOnceTheyAnswer_AndMayBeAddedByHandToo) {
   EXPECT_EQ(story.get(2, "old"), "1");
 }
 
+TEST(ListedNodes, MayBeAddedByHand_BeforeTheFirstHasRecordedItsAddress) {
+  bool listed = false;
+  Story story(Story::newest(1, 3, [&listed](Options& options) {
+    if (listed) return;
+    options.cluster.clear();
+    options.peer.clear();
+  }));
+  ASSERT_TRUE(story.world.start(1) && story.ready() && story.put(1, "old", "1"));
+  story.world.crash(1, CrashKind::kProcess);
+  listed = true;
+  ASSERT_TRUE(story.world.start(1));
+  const auto added =
+      story.ask(1, MemberChange{.add = {{2, "127.0.0.1:9002"}, {3, "127.0.0.1:9003"}}});
+  ASSERT_TRUE(added) << added.error().detail;
+  ASSERT_TRUE(story.up());
+  story.world.run_for(5s);
+  story.world.crash(1, CrashKind::kProcess);
+  story.world.run_for(5s);
+  EXPECT_EQ(story.get(2, "old"), "1");
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim

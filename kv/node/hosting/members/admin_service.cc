@@ -110,7 +110,12 @@ void AdminService::decide(const MemberChange& asked, Micros /*deadline*/,
     return done(std::move(plan));
   }
   const std::vector<NodeNumber> awaited = awaited_nodes(membership_.record(), gossip_, links_);
-  const auto next = with_change(records_.applied(), change, awaited);
+  // A node that was used alone may be asked to add others before it has recorded its own address.
+  ClusterRecord now = records_.applied();
+  for (ClusterNode& node : now.nodes)
+    if (node.id == runtime_.self() && node.peer.empty() && !change.add.empty())
+      node.peer = runtime_.options().peer;
+  const auto next = with_change(now, change, awaited);
   if (!next) {
     Error refusal = next.error();
     if (refusal.code == Errc::kChangeUnderWay && !awaited.empty())

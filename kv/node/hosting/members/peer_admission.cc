@@ -332,12 +332,15 @@ std::optional<NodeWarning> PeerAdmission::unused_list_warning() const {
            std::ranges::count(runtime_.options().cluster, node.id, &Member::id) != 0;
   };
   // Active members also count as joining while replicas move between them, so ask Raft.
-  const Replica* const metadata = replicas_.find(kMetadataGroup);
-  if (!is_alone || std::ranges::none_of(nodes, is_listed) || metadata == nullptr ||
-      metadata->core().config().voters.size() > 1)
+  const auto has_one_voter = [](const auto& one) {
+    return one.second->core().config().voters.size() == 1;
+  };
+  if (!is_alone || std::ranges::none_of(nodes, is_listed) ||
+      std::ranges::none_of(replicas_, has_one_voter))
     return std::nullopt;
   return NodeWarning{
-      "the listed nodes are added, and this node holds the only copy until they have caught up"};
+      "the listed nodes are added, and this node holds the only copy until they have caught up",
+      true};
 }
 
 std::vector<KnownMember> PeerAdmission::known_members() const {
