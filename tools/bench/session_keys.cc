@@ -131,7 +131,7 @@ std::optional<Trouble> Session::clean_up() {
   if (const std::string why = remove_keys(first, end); !why.empty())
     return Trouble{kFailed,
                    "--cleanup has failed (" + why + "): keys are left below " + work.prefix};
-  say("kvbench's keys below " + work.prefix + " are deleted");
+  say("this run's keys below " + work.prefix + " are deleted");
   return std::nullopt;
 }
 

@@ -213,7 +213,11 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
     return fail(verb.usage_status,
                 verb.name + " takes one value: put quotes around it; flags follow it");
   // After "put KEY $VALUE --if-absent" with VALUE unset, the flag stands in the value's place.
-  if (value != kNone && !asks_for_help(words[value]) && settings.words_of_flag(words[value]) > 0)
+  // The other interfaces spell flags with underscores, so that spelling counts too.
+  std::string as_flag = value != kNone ? words[value] : "";
+  std::ranges::replace(as_flag, '_', '-');
+  if (value != kNone && words[value].starts_with('-') && !asks_for_help(words[value]) &&
+      settings.words_of_flag(as_flag) > 0)
     return fail(
         verb.usage_status,
         verb.name + " needs a value, but a flag follows; if that is the value, write -- before it");

@@ -106,7 +106,8 @@ class Present(unittest.TestCase):
                         {"if": [{"key": "a", "version": {"gt": 0, "le": None}}], "then": delete}):
                 self.assertEqual(node.ask("POST", "/v1/txn", json.dumps(txn)).status, 400, txn)
             for words in (("txn", "", "delete a"), ("txn", "delete_prefix ''"),
-                          ("put", "a", "--if-absent"), ("del", "a", "--fence", "")):
+                          ("put", "a", "--if-absent"), ("put", "a", "--keep_ttl"),
+                          ("del", "a", "--fence", "")):
                 self.assertNotEqual(cluster.kvctl(*words)[0], 0, words)
             self.assertEqual(node.ask("GET", "/v1/kv/a").json()["value"], "kept")
             for words in (("txn", "delete_prefix '' all"), ("del", "--prefix", "", "--all")):
