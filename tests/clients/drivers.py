@@ -147,7 +147,8 @@ class NodeDriver:
 
     def _call(self, target, name, *arguments, **options):
         if name == "txn":
-            arguments = [{part: options.pop(part, None) for part in ("when", "then", "otherwise")}]
+            arguments = [{part: options.pop(part) for part in ("when", "then", "otherwise")
+                          if part in options}]
         if options:
             missing = self.OPTIONS_POSITION.get(name, 0) - len(arguments)
             arguments = [*arguments, *[None] * missing, options]
