@@ -9,15 +9,21 @@ namespace {
 
 using kv::Answering;
 
+template <class Method>
+kv::Store& owner_of(Method /*method*/, kv::Store& store) {
+  return store;
+}
+template <class Function>
+kv::Driver& owner_of(Function kv::Driver::* /*method*/, kv::Store& store) {
+  return *store.driver();
+}
+
 /// Returns what calls `(store.*method)(arguments..., callback)`, once. The method may also be one
 /// of the store's driver.
 template <class Method, class... Arguments>
 auto with(Method method, Arguments... arguments) {
   return [method, ... kept = std::move(arguments)](kv::Store& store, auto callback) mutable {
-    if constexpr (std::invocable<Method, kv::Driver&, Arguments..., decltype(callback)>)
-      (*store.driver().*method)(std::move(kept)..., std::move(callback));
-    else
-      (store.*method)(std::move(kept)..., std::move(callback));
+    (owner_of(method, store).*method)(std::move(kept)..., std::move(callback));
   };
 }
 
