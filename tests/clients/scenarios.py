@@ -122,7 +122,7 @@ class Keys:
             self.client.delete_prefix("")
         with self.assertRaises(cairn.BadRequestError):
             self.client.txn(then=[{"delete_prefix": ""}])
-        self.assertEqual(self.client.get("kept").text, "v")
+        self.assertEqual(self.client.get("kept").value, b"v")
         self.client.delete_prefix("", all=True)
         self.assertIsNone(self.client.get("kept"))
 

@@ -38,7 +38,7 @@ REFUSED = [
     ("kv/txn", {"failure": [put_of("a"), {"request_txn": {"failure": [put_of("a")]}}]}),
     ("kv/txn", {"success": [{"request_delete_range": {"key": b64("a"), "range_end": b64("b")}},
                             put_of("a/1")]}),
-    ("kv/txn", {"success": [put_of(f"many/{i}") for i in range(65_537)]}),
+    ("kv/txn", {"success": [put_of(f"many/{i}") for i in range(1100)]}),
     ("lease/grant", {"TTL": 10**10}),
 ]
 

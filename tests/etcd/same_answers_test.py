@@ -174,7 +174,10 @@ class SameAnswers(unittest.TestCase):
 
     def compare(self, transport, seed, through_leader, restarts=False):
         with contextlib.ExitStack() as stack:
-            etcd, subject = stack.enter_context(EtcdCluster(1)), stack.enter_context(Subject(3))
+            # One of the requests must be beyond both servers' limits of operations.
+            limit = [] if Subject is EtcdCluster else ["--batch-operations-max", "128"]
+            etcd = stack.enter_context(EtcdCluster(1))
+            subject = stack.enter_context(Subject(3, limit))
             leader = subject.leader()
             node = next(node for node in subject.nodes if (node is leader) == through_leader)
             self.sides = self.etcd, self.subject = [
