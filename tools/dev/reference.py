@@ -75,6 +75,11 @@ def fenced(language: str, lines: list[str]) -> str:
     return f"```{language}\n" + "\n".join(lines).strip("\n") + "\n```"
 
 
+def examples(lines: list[str]) -> str:
+    return ("<!-- not run: from the help -->\n"
+            + fenced("sh", [line.removeprefix("  ") for line in lines]))
+
+
 def link(heading: str) -> str:
     return "[`{}`](#{})".format(heading, re.sub(r"[^\w-]", "", heading.lower()))
 
@@ -99,7 +104,10 @@ def flag_row(flag: Flag) -> list[str]:
 
 
 def flag_table(flags: list[Flag]) -> str:
-    return table(["flag", "default", "meaning"], [flag_row(flag) for flag in flags])
+    rows = [flag_row(flag) for flag in flags]
+    if any(flag.default for flag in flags):
+        return table(["flag", "default", "meaning"], rows)
+    return table(["flag", "meaning"], [[name, meaning] for name, _, meaning in rows])
 
 
 def kvd_page(kvd: pathlib.Path) -> Iterator[str]:
@@ -120,17 +128,30 @@ def kvd_page(kvd: pathlib.Path) -> Iterator[str]:
         yield f"## {topic}\n" + table(["flag", "default", "meaning", "key and variable"], rows)
 
 
-def verb_section(verb: str, text: str, common: list[Flag]) -> Iterator[str]:
+def verb_flags(verb: str, flags: list[Flag], first_with: dict[Flag, str]) -> Iterator[str]:
+    """Describes a flag only at the first command that has it, and links there from the others."""
+    by_verb: dict[str, list[Flag]] = {}
+    for flag in flags:
+        by_verb.setdefault(first_with.setdefault(flag, verb), []).append(flag)
+    if own := by_verb.pop(verb, None):
+        yield flag_table(own)
+    for other, shared in by_verb.items():
+        yield f"As for {link(other)}: " + ", ".join(f"`--{flag.name}`" for flag in shared) + "."
+
+
+def verb_section(verb: str, text: str, common: list[Flag],
+                 first_with: dict[Flag, str]) -> Iterator[str]:
     usage, summary, *paragraphs = text.strip().split("\n\n")
     yield f"## {verb}\n`{usage.removeprefix('usage: ').strip()}`\n\n{sentence(summary)}"
     for paragraph in paragraphs:
         title, *lines = paragraph.split("\n")
         if title == "flags:":
-            if own := [flag for flag in flags_in(paragraph) if flag not in common]:
-                yield flag_table(own)
+            flags = [flag for flag in flags_in(paragraph) if flag not in common]
+            yield from verb_flags(verb, flags, first_with)
         elif title.endswith(":"):
-            yield (sentence(title[:-1])[:-1] + ":\n<!-- not run: it is quoted from the help -->\n"
-                   + fenced("sh", [line.removeprefix("  ") for line in lines]))
+            if title.lower() != "example:":
+                yield sentence(title[:-1])[:-1] + ":"
+            yield examples(lines)
         else:
             yield prose(paragraph)
 
@@ -141,19 +162,17 @@ def kvctl_page(kvctl: pathlib.Path) -> Iterator[str]:
     helps: dict[str, str] = {}
     rows: list[list[str]] = []
     for group in groups:
-        rows.append([f"**{group.split(':')[0]}**", ""])
-        for verb in re.findall(r"^  (\S+)", group, re.M):
-            if verb == "completion":
-                rows.append(["`completion bash|zsh`", "print shell completion"])
-            else:
-                helps[verb] = output_of(kvctl, verb, "--help")
-                rows.append([link(verb), prose(helps[verb].split("\n\n")[1])])
+        verbs = re.findall(r"^  (\S+)", group, re.M)
+        helps |= {verb: output_of(kvctl, verb, "--help") for verb in verbs if verb != "completion"}
+        links = [link(verb) if verb in helps else "`completion bash|zsh`" for verb in verbs]
+        rows.append([group.split(":")[0], ", ".join(links)])
     yield from ("# The commands of kvctl", NOTICE.format("the help of kvctl"), KVCTL_INTRO)
-    yield table(["command", "what it does"], rows)
+    yield table(["topic", "commands"], rows)
     yield prose(ending[ending.index("Exit status"):])
     yield "## Flags of every command\n" + flag_table(common)
+    first_with: dict[Flag, str] = {}
     for verb, text in helps.items():
-        yield from verb_section(verb, text, common)
+        yield from verb_section(verb, text, common, first_with)
 
 
 def kvbench_page(kvbench: pathlib.Path) -> Iterator[str]:
@@ -166,8 +185,7 @@ def kvbench_page(kvbench: pathlib.Path) -> Iterator[str]:
         if lines[0].startswith("  --"):
             body = flag_table(flags_in(paragraph))
         elif title == "Examples:":
-            body = ("<!-- not run: it is quoted from the help -->\n"
-                    + fenced("sh", [line.removeprefix("  ") for line in lines]))
+            body = examples(lines)
         elif lines[0].startswith("  "):
             rows = (line.split(maxsplit=1) for line in lines)
             body = table(["", "meaning"], [[f"`{name}`", prose(text)] for name, text in rows])
