@@ -1,4 +1,4 @@
-# What docs/demos.md tells is what the demos print.
+# The demos print what docs/demos.md and expected_output.txt say.
 function(demo_test demo)
   cairn_python_test(demo_${demo} demos_test.py ${demo} LABELS ${ARGN} TIMEOUT 300
                     PROPERTIES SKIP_RETURN_CODE 77)

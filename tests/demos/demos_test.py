@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each demo of docs/demos.md prints what the page says.
+"""Each demo prints what docs/demos.md or expected_output.txt says.
 
 usage: demos_test.py [WORD]   only commands that hold this word
 """
@@ -15,8 +15,9 @@ SKIPPED = 77
 
 
 def told():
-    """Commands of the page, each with the lines that follow it."""
-    for block in re.findall(r"```console\n(.*?)```", (ROOT / "docs/demos.md").read_text(), re.S):
+    """The commands of both files, each with the lines that follow it."""
+    shown = re.findall(r"```console\n(.*?)```", (ROOT / "docs/demos.md").read_text(), re.S)
+    for block in [*shown, (ROOT / "tests/demos/expected_output.txt").read_text()]:
         for part in block.split("$ ")[1:]:
             command, _, output = part.partition("\n")
             yield command, output
@@ -33,7 +34,7 @@ def main():
     wanted = sys.argv[1] if len(sys.argv) > 1 else ""
     commands = [(command, output) for command, output in told() if wanted in command]
     if not commands:
-        print(f"docs/demos.md has no command with '{wanted}'")
+        print(f"no demo has a command with '{wanted}'")
         return 1
     if "balancer" in wanted and shutil.which("haproxy") is None:
         print("Ran 0 tests in 0s ... skipped 'haproxy is not installed'")
@@ -45,7 +46,7 @@ def main():
         if done.returncode != 0 or not re.fullmatch(pattern(output), done.stdout):
             wrong += 1
             print(f"--- {command}: status {done.returncode}, printed\n{done.stdout}{done.stderr}"
-                  f"--- where docs/demos.md says\n{output}")
+                  f"--- instead of\n{output}")
     print(f"Ran {len(commands)} tests in docs/demos.md, {wrong} wrong")
     return 1 if wrong else 0
 

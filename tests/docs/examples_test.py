@@ -10,8 +10,7 @@ import sys
 
 import pages
 
-PAGES = ("README.md", "docs/backups.md", "docs/embedding.md", "docs/patterns.md",
-         "docs/tutorial.md")
+PAGES = ("README.md", "docs/backups.md", "docs/embedding.md", "docs/patterns.md")
 CAREFUL = ("-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast "
            "-Wcast-qual -Wnon-virtual-dtor -Woverloaded-virtual -Wdouble-promotion -Wundef "
            "-Werror").split()

@@ -1,4 +1,4 @@
-"""Runs the recipes of docs/off-site.md, and the encrypted disk of docs/secrets.md."""
+"""Runs the off-site copies of docs/backups.md, and the encrypted disk of docs/secrets.md."""
 
 import os
 import pathlib
@@ -72,7 +72,7 @@ class Recipes(unittest.TestCase):
         self.environment |= s3.environment
         (self.home / "backup.password").write_text("a password for the test\n")
         self.write_secret("n1")
-        self.serve(recipe("off-site.md", "--backup-ship"))
+        self.serve(recipe("backups.md", "--backup-ship"))
         wait_until(lambda: ".cairn" in s3.rclone("lsf", "vault:"), 30, "a backup is shipped")
         self.node.kill()
         self.assertFalse(shows_secret(s3.objects))
@@ -82,7 +82,7 @@ class Recipes(unittest.TestCase):
             shutil.rmtree(self.home / lost)
         s3.stop()
         s3.start()
-        self.sh(recipe("off-site.md", "kvctl restore"))
+        self.sh(recipe("backups.md", "rclone copy vault:"))
         self.assertEqual(read_all(self.lone_node("new")), {"secret": SECRET})
 
     def test_ALearner_TakesOverAllPartitions(self) -> None:
@@ -93,7 +93,7 @@ class Recipes(unittest.TestCase):
         learner.data_dir = str(self.home / "n4")
         stage.nodes.append(learner)
         learner.start()
-        self.sh(recipe("off-site.md", "--learner"))
+        self.sh(recipe("backups.md", "--learner"))
         items = {f"key{i}": str(i) for i in range(100)}
         for key, value in items.items():
             self.node.write(key, value)
@@ -102,7 +102,7 @@ class Recipes(unittest.TestCase):
         for voter in stage.listed:
             voter.kill()
         learner.stop()
-        self.sh(recipe("off-site.md", "kvctl recover"))
+        self.sh(recipe("backups.md", "--survivor n4"))
         learner.start()
         stage.wait_ready()
         learner.write("later", "1")

@@ -1,4 +1,4 @@
-"""Three nodes behind the proxies that people use, each with the file that docs/behind-a-proxy.md
+"""Three nodes behind the proxies that people use, each with the file that docs/deploying.md
 shows. A proxy that is not installed is skipped, and said so."""
 import http.client
 import json
@@ -13,8 +13,7 @@ from urllib.parse import quote
 from cluster import HERE, PATIENCE, Answer, Cluster, free_ports, wait_until
 from events import Watch
 
-PAGE = os.path.join(HERE, "..", "..", "docs",
-                    "behind-a-proxy.md")
+PAGE = os.path.join(HERE, "..", "..", "docs", "deploying.md")
 NAME = "kv.example"
 # Keeps nginx's own files in the test's directory, not in /var.
 NGINX_FILES = "access_log off;\n" + "".join(
