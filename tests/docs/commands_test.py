@@ -7,6 +7,7 @@ usage: commands_test.py [--full] [--eight] [PAGE...]
 """
 
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -22,7 +23,7 @@ import pages
 sys.path.append(str(pages.ROOT / "tests/process"))
 
 from cluster import BIN, PATIENCE  # noqa: E402
-from situations import SITUATIONS, Stage  # noqa: E402
+from situations import NEIGHBOURS, SITUATIONS, Stage  # noqa: E402
 
 PROGRAMS = os.path.abspath(BIN)
 EIGHT = "--eight" in sys.argv
@@ -73,6 +74,27 @@ def expect_no_error_logged(home: pathlib.Path) -> None:
     assert not errors, "the nodes have logged\n" + "\n".join(errors)
 
 
+def export_commands(stage: Stage) -> str:
+    """Returns commands that export the running cluster, or else each directory, to *.exported.
+    They follow a block in its shell, since the block may have started nodes."""
+    if any(node.process for node in stage.nodes):
+        export = ("[ ! -f admin.token ] || export CAIRN_TOKEN_FILE=admin.token\n"
+                  "kvctl export '' > cluster.exported")
+    else:
+        export = "for w in */wal; do kvctl export '' --data-dir ${w%/*} > ${w%/*}.exported; done"
+    return f"(exit $?)\ncd\n{export}\n"
+
+
+def expect_neighbours_kept(home: pathlib.Path) -> None:
+    exports = list(home.glob("*.exported"))
+    assert exports, "no keys were exported"
+    for export in exports:
+        items = map(json.loads, export.read_text().splitlines())
+        found = {item["key"]: item.get("value") for item in items}
+        harmed = [key for key, value in NEIGHBOURS.items() if found.get(key) != value]
+        assert not harmed, f"it has deleted or changed {harmed} in {export.stem}"
+
+
 def run(block: pages.Block) -> None:
     with Stage() as stage:
         stage.flags += ["--partitions", "8"] if EIGHT else []
@@ -82,12 +104,14 @@ def run(block: pages.Block) -> None:
         if block.detail:
             assert block.detail in SITUATIONS, f"the situations are {list(SITUATIONS)}"
             SITUATIONS[block.detail](stage)
+        export = export_commands(stage) if block.detail else ""
         if block.language == "console":
             (home / ".curlrc").write_text("silent\nshow-error\n")
             follow_transcript(stage, block.text)
+            shell(stage, export)
         else:
             (home / ".curlrc").write_text("silent\nshow-error\nfail\n")
-            script = FAILS_ON_PURPOSE.sub(r"s=0; \1 || s=$?; [ $s = \2 ]", block.text)
+            script = FAILS_ON_PURPOSE.sub(r"s=0; \1 || s=$?; [ $s = \2 ]", block.text) + export
             is_tutorial = block.page == "docs/tutorial.md"
             printed = shell(stage, with_pause_before_joining(script) if is_tutorial else script)
             if is_tutorial:
@@ -95,6 +119,8 @@ def run(block: pages.Block) -> None:
             # The pages show the output of one partition.
             missing = None if EIGHT else pages.missing_line(block.prints, printed)
             assert missing is None, f"the page says\n{missing}\nbut it printed\n{printed[-6000:]}"
+        if block.detail:
+            expect_neighbours_kept(home)
 
 
 def passes(block: pages.Block) -> bool:

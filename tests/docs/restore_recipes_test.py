@@ -4,6 +4,7 @@
 """
 
 import pathlib
+import re
 import shutil
 import sys
 import unittest
@@ -36,6 +37,7 @@ kubectl() {
   CAIRN_CLUSTER=1=a:9001,2=b:9001,3=c:9001 on_volume "cairn$((${1#cairn-} + 1))" "${@:3}"
 }
 """
+SECTION = "Restore and recover"
 # A word of each restore recipe, and its step that starts the nodes.
 RESTORES = {"compose.yaml down": "up -d", "kubectl patch": "rollout undo"}
 NEIGHBOURS = ("backups/sunday.cairn", ".config/rclone.conf")
@@ -56,8 +58,9 @@ class Recipes(unittest.TestCase):
         self.assertEqual(node.stop(), 0)
 
     def follow(self, word):
-        recipe, = (block for block in manual.commands("deploying.md", "Restore and recover")
-                   if word in block)
+        inline = re.findall(r"`(kubectl .*?)`", manual.section("deploying.md", SECTION))
+        recipe, = (text for text in manual.commands("deploying.md", SECTION) + inline
+                   if word in text)
         return manual.run(self.cluster, f"{STAND_INS}cd {self.home}; umask 022; : >steps\n{recipe}",
                           CAIRN_TOKEN=self.token, CAIRN_TIMEOUT="2s")
 
@@ -92,6 +95,19 @@ class Recipes(unittest.TestCase):
                     self.expect_store(*volume.glob(".old-*"), "tuesday")
                     for name in NEIGHBOURS:
                         self.assertEqual((volume / name).read_text(), name)
+
+    def test_a_recovery_deletes_nothing(self):
+        survivor = self.volumes[2]
+        for word in ("docker stop", "cairn-2 -- kvctl recover"):
+            with self.subTest(word):
+                self.fill_volumes()
+                before = (survivor / "identity").read_bytes()
+                status, said = self.follow(word)
+                self.assertEqual(status, 0, said)
+                self.assertNotEqual((survivor / "identity").read_bytes(), before)
+                self.expect_store(survivor, "tuesday")
+                for name in NEIGHBOURS:
+                    self.assertEqual((survivor / name).read_text(), name)
 
     def expect_failure(self, word, intact):
         self.assertNotEqual(self.follow(word)[0], 0)

@@ -8,9 +8,12 @@ import os
 import re
 import shutil
 
-from cluster import Cluster, Node, free_ports, wait_until
+from cluster import Cluster, Node, free_ports, read_all, wait_until
 
 _ADDRESS = re.compile(r"\b(?:localhost|127\.0\.0\.1|(?:db|10\.0\.0\.)(\d)):(\d{4,5})\b")
+# Every situation has these keys, which lie beside those that the pages delete or overwrite.
+NEIGHBOURS = dict.fromkeys(("app", "app0", "apple/COLOR", "bench", "benchmark/1", "config",
+                            "configs/mode", "service/ab", "shop", "shopping/a"), "kept")
 
 
 class PageNode(Node):
@@ -56,6 +59,7 @@ class Stage(Cluster):
 
 def cluster(stage: Stage) -> None:
     stage.start()
+    stage.must("txn", *(f"put {key} {value}" for key, value in NEIGHBOURS.items()))
     stage.must("put", "example", "1")
     stage.must("status", "--wait")
 
@@ -77,6 +81,8 @@ def cluster_with_users(stage: Stage) -> None:
 
 def stopped_cluster(stage: Stage) -> None:
     cluster(stage)
+    for node in stage.nodes:
+        read_all(node)  # It has then applied every write.
     stage.stop_all()
 
 

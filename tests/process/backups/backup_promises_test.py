@@ -342,17 +342,22 @@ class Restores(Story):
         with Scheduled(1, self.flags()) as cluster:
             node = cluster.nodes[0]
             self.await_no_lag(cluster)
-            self.write(cluster, **{"orders/1": "old", "orders/2": "old", "other": "old"})
+            old = {"orders/1": "old", "orders/2": "old"}
+            self.write(cluster, **old, orders="old", orders0="old")
             before = moment()
             node.ask("DELETE", "/v1/kv?prefix=orders/")
-            since = {"orders/2": "new", "orders/3": "new", "other": "new"}
+            beside = {"orders": "new", "orders0": "new", "ordersheet/1": "new"}
+            since = {"orders/2": "new", "orders/3": "new", **beside}
             self.write(cluster, **since)
             pathlib.Path(cluster.dir, "shipped").symlink_to(self.dir)
-            subprocess.run(["bash", "-ec", re.sub(r"--at \S+", f"--at {before}", recipe)],
-                           env={"PATH": os.path.abspath(BIN) + os.pathsep + os.environ["PATH"],
-                                "CAIRN_ENDPOINTS": f"http://{node.host}:{node.http_port}"},
-                           cwd=cluster.dir, check=True, capture_output=True)
-            self.assertEqual(read_all(node), {"orders/1": "old", **since})
+            recipe = re.sub(r"--at \S+", f"--at {before}", recipe)
+            pruning = re.sub(r".*>>.*\n", "", recipe).replace("--last-wins", "--last-wins --prune")
+            for script, expected in ((recipe, old | since), (pruning, old | beside)):
+                subprocess.run(["bash", "-ec", f"rm -rf before\n{script}"],
+                               env={"PATH": os.path.abspath(BIN) + os.pathsep + os.environ["PATH"],
+                                    "CAIRN_ENDPOINTS": f"http://{node.host}:{node.http_port}"},
+                               cwd=cluster.dir, check=True, capture_output=True)
+                self.assertEqual(read_all(node), expected)
 
 
 class Room(Story):
