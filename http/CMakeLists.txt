@@ -1,5 +1,7 @@
 # Apart from the rest, so that etcd's messages need nothing of the store.
-cairn_library(http_text INTERNAL text/json_reader.cc text/json_text.cc text/times.cc)
+cairn_library(http_text INTERNAL
+  text/encodings.cc text/json_reader.cc text/json_text.cc text/times.cc)
+target_link_libraries(cairn_http_text PRIVATE Boost::headers CapnProto::kj)
 
 cairn_library(http
   wire/beast_head.cc

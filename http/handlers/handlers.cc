@@ -5,6 +5,7 @@
 
 #include "http/console/console.h"
 #include "http/routing/params.h"
+#include "http/text/encodings.h"
 #include "http/text/times.h"
 
 namespace cairn::http {

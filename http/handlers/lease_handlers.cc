@@ -7,6 +7,7 @@
 #include "http/handlers/handlers.h"
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
+#include "http/text/encodings.h"
 #include "kv/command/requests/lease_requests.h"
 
 namespace cairn::http {

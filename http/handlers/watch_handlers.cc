@@ -10,6 +10,7 @@
 #include "http/handlers/handlers.h"
 #include "http/handlers/serve.h"
 #include "http/routing/params.h"
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 
 namespace cairn::http {

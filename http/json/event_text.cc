@@ -1,6 +1,7 @@
 #include "http/json/event_text.h"
 
 #include "http/json/render.h"
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 
 namespace cairn::http {

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "http/routing/params.h"
+#include "http/text/encodings.h"
+#include "kv/command/util/plain_text.h"
 
 namespace cairn::http {
 
@@ -24,7 +26,7 @@ void JsonWriter::write_number(std::uint64_t number, kv::FieldStyle how) {
   if (number == 0 && how.has(style::kOrNull)) {
     out_ += "null";
   } else if (how.has(style::kUnixTime)) {
-    append_time(out_ += '"', WallTime(std::chrono::milliseconds(number)));
+    kv::append_utc_time(out_ += '"', number);
     out_ += '"';
   } else {
     how.has(style::kQuoted) ? append_number_string(out_, number) : append_number(out_, number);

@@ -1,6 +1,7 @@
 #include "http/json/render.h"
 
 #include "http/json/json_shape.h"
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 #include "http/text/times.h"
 

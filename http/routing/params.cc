@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cairn/kv/lease.h"
+#include "http/text/encodings.h"
 #include "http/text/json_reader.h"
 #include "http/text/json_text.h"
 #include "http/text/times.h"

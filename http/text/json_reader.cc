@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 #include "http/text/quantities.h"
 #include "http/text/times.h"

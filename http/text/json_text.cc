@@ -1,18 +1,14 @@
 #include "http/text/json_text.h"
 
-#include <algorithm>
 #include <array>
 #include <bit>
-#include <charconv>
 #include <cstring>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 
 namespace cairn::http {
 namespace {
 
-constexpr char kBase64[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-constexpr char kBase64Url[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 constexpr auto kDigitPairs = [] {
   std::array<std::array<char, 2>, 100> pairs{};
   for (std::size_t i = 0; i < pairs.size(); ++i)
@@ -95,53 +91,6 @@ void append_escaped(std::string& out, unsigned char c) {
       out += "\\u00";
       append_hex(out, c);
   }
-}
-
-void encode(std::string& out, std::string_view bytes, const char* alphabet, bool pad) {
-  const auto* p = reinterpret_cast<const unsigned char*>(bytes.data());
-  std::size_t n = bytes.size();
-  for (; n >= 3; p += 3, n -= 3) {
-    const std::uint32_t v = (std::uint32_t{p[0]} << 16) | (std::uint32_t{p[1]} << 8) | p[2];
-    const char quad[4] = {alphabet[v >> 18], alphabet[(v >> 12) & 63], alphabet[(v >> 6) & 63],
-                          alphabet[v & 63]};
-    out.append(quad, 4);
-  }
-  if (n == 0) return;
-  const std::uint32_t v = (std::uint32_t{p[0]} << 16) | (n == 2 ? std::uint32_t{p[1]} << 8 : 0);
-  out += alphabet[v >> 18];
-  out += alphabet[(v >> 12) & 63];
-  if (n == 2) out += alphabet[(v >> 6) & 63];
-  if (pad) out.append(3 - n, '=');
-}
-
-int digit(char c, bool is_url) {
-  if (c >= 'A' && c <= 'Z') return c - 'A';
-  if (c >= 'a' && c <= 'z') return c - 'a' + 26;
-  if (c >= '0' && c <= '9') return c - '0' + 52;
-  if (c == (is_url ? '-' : '+')) return 62;
-  if (c == (is_url ? '_' : '/')) return 63;
-  return -1;
-}
-
-std::optional<std::string> from_base64(std::string_view text, bool is_url) {
-  std::string out;
-  if (text.size() % 4 == 1) return std::nullopt;
-  out.reserve(text.size() / 4 * 3 + 2);
-  std::uint32_t bits = 0;
-  int held = 0;
-  for (const char c : text) {
-    const int d = digit(c, is_url);
-    if (d < 0) return std::nullopt;
-    bits = (bits << 6) | static_cast<std::uint32_t>(d);
-    held += 6;
-    if (held >= 8) {
-      held -= 8;
-      out += static_cast<char>((bits >> held) & 0xFF);
-    }
-    bits &= (1u << held) - 1;
-  }
-  if (is_url && bits != 0) return std::nullopt;  // two texts must not mean the same bytes
-  return out;
 }
 
 }  // namespace
@@ -253,39 +202,6 @@ void append_number_string(std::string& out, std::uint64_t n) {
   out += '"';
   append_number(out, n);
   out += '"';
-}
-
-void append_base64(std::string& out, std::string_view bytes) {
-  encode(out, bytes, kBase64, true);
-}
-
-void append_base64url(std::string& out, std::string_view bytes) {
-  encode(out, bytes, kBase64Url, false);
-}
-
-std::string encode_base64(std::string_view bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  append_base64(out, bytes);
-  return out;
-}
-
-std::optional<std::string> decode_base64url(std::string_view text) {
-  return from_base64(text, true);
-}
-
-std::optional<std::string> decode_padded_base64(std::string_view text) {
-  if (text.size() % 4 != 0) return std::nullopt;
-  if (text.ends_with('=')) text.remove_suffix(text.ends_with("==") ? 2 : 1);
-  return from_base64(text, false);
-}
-
-std::optional<std::string> decode_base64(std::string text) {
-  if (text.size() % 4 == 0 && text.ends_with('='))
-    text.resize(text.size() - (text.ends_with("==") ? 2 : 1));
-  std::replace(text.begin(), text.end(), '+', '-');
-  std::replace(text.begin(), text.end(), '/', '_');
-  return decode_base64url(text);
 }
 
 }  // namespace cairn::http

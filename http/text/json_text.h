@@ -1,9 +1,9 @@
-// Text of JSON, written straight into the answer: escaping, UTF-8, base64, numbers.
+// Text of JSON, written straight into the answer: escaping, UTF-8 and numbers.
+// docs/dependencies.md says why no library does it.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -13,16 +13,6 @@ namespace cairn::http {
 [[nodiscard]] bool is_utf8(std::string_view bytes) noexcept;
 /// The length in bytes of the UTF-8 character that the text begins with; 0: none.
 [[nodiscard]] std::size_t utf8_length(std::string_view text);
-
-inline void append_utf8(std::string& out, std::uint32_t code) {
-  if (code < 0x80) {
-    out += static_cast<char>(code);
-    return;
-  }
-  const int tails = 1 + (code >= 0x800) + (code >= 0x10000);
-  out += static_cast<char>((0xFF80u >> tails) | (code >> (6 * tails)));
-  for (int i = tails - 1; i >= 0; --i) out += static_cast<char>(0x80 | ((code >> (6 * i)) & 0x3F));
-}
 
 /// Returns how many bytes at the front are ASCII that needs no escape in a JSON string.
 [[nodiscard]] std::size_t plain_prefix_size(std::string_view text) noexcept;
@@ -40,18 +30,6 @@ void append_number_or_null(std::string& out, std::uint64_t n);
 void append_signed(std::string& out, std::int64_t n);
 /// The number in quotes: how 64-bit numbers other than revisions are written.
 void append_number_string(std::string& out, std::uint64_t n);
-
-/// With padding, RFC 4648 section 4.
-void append_base64(std::string& out, std::string_view bytes);
-[[nodiscard]] std::string encode_base64(std::string_view bytes);
-/// Without padding, RFC 4648 section 5: needs no escaping in a query.
-void append_base64url(std::string& out, std::string_view bytes);
-/// Exactly what append_base64url writes; anything else is refused.
-[[nodiscard]] std::optional<std::string> decode_base64url(std::string_view text);
-/// Accepts both alphabets, with or without padding.
-[[nodiscard]] std::optional<std::string> decode_base64(std::string text);
-/// Accepts only the alphabet and the padding of append_base64, and ignores spare bits at the end.
-[[nodiscard]] std::optional<std::string> decode_padded_base64(std::string_view text);
 
 /// `each(out, element)` appends one element.
 template <class Range, class Each>

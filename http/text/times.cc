@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 
 #include "http/text/json_text.h"
 #include "http/text/quantities.h"
@@ -128,18 +127,6 @@ void append_seconds(std::string& out, chrono::milliseconds duration) {
 
 void append_milliseconds(std::string& out, chrono::microseconds duration) {
   append_thousandths(out, duration.count());
-}
-
-void append_time(std::string& out, WallTime time) {
-  const auto midnight = chrono::floor<chrono::days>(time);
-  const chrono::year_month_day date(midnight);
-  const auto ms = static_cast<int>((time - midnight).count());
-  char text[96];
-  std::snprintf(text, sizeof text, "%04d-%02u-%02uT%02d:%02d:%02d.%03dZ",
-                static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
-                static_cast<unsigned>(date.day()), ms / 3'600'000, ms / 60'000 % 60, ms / 1000 % 60,
-                ms % 1000);
-  out += text;
 }
 
 }  // namespace cairn::http

@@ -23,7 +23,5 @@ using WallTime = std::chrono::sys_time<std::chrono::milliseconds>;
 void append_seconds(std::string& out, std::chrono::milliseconds duration);
 /// Appends a number of milliseconds, with decimals only where it needs them.
 void append_milliseconds(std::string& out, std::chrono::microseconds duration);
-/// Appends a time such as 2026-12-20T10:00:00.250Z.
-void append_time(std::string& out, WallTime time);
 
 }  // namespace cairn::http

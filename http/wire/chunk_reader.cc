@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include <charconv>
 #include "http/text/grammar.h"
-#include "http/text/hex.h"
 #include "http/wire/field_rules.h"
 
 namespace cairn::http {
@@ -54,9 +54,10 @@ ChunkReader::Result ChunkReader::size_digit(char c) {
     state_ = State::kExtension;
     return line_byte(c);
   }
-  const int d = hex_digit(c);
-  if (d < 0 || digits_ == kDigitsMax) return Result::kMalformed;
-  size_ = size_ << 4 | static_cast<std::uint32_t>(d);
+  std::uint32_t digit = 0;
+  if (std::from_chars(&c, &c + 1, digit, 16).ec != std::errc() || digits_ == kDigitsMax)
+    return Result::kMalformed;
+  size_ = size_ << 4 | digit;
   ++digits_;
   return Result::kMore;
 }

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "cairn/kv/auth.h"
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 
 namespace cairn::http {

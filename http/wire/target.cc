@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 
 namespace cairn::http {
 namespace {
@@ -17,25 +17,6 @@ std::optional<std::string> decode_parameter(std::string_view text) {
 }
 
 }  // namespace
-
-std::optional<std::string> percent_decode(std::string_view text) {
-  if (text.find('%') == std::string_view::npos) return std::string(text);
-  std::string out;
-  out.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i];
-      continue;
-    }
-    if (text.size() - i < 3) return std::nullopt;
-    const int high = hex_digit(text[i + 1]);
-    const int low = hex_digit(text[i + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out += static_cast<char>(high << 4 | low);
-    i += 2;
-  }
-  return out;
-}
 
 std::optional<Query> parse_query(std::string_view text) {
   Query query;

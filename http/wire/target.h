@@ -10,9 +10,6 @@
 
 namespace cairn::http {
 
-/// Percent-decodes exactly once, to bytes. None if a "%" is not followed by two hex digits.
-[[nodiscard]] std::optional<std::string> percent_decode(std::string_view text);
-
 using Query = std::vector<std::pair<std::string, std::string>>;
 
 /// "a=1+2&b" → {("a","1 2"), ("b","")}. None if an escape is broken, a name is empty or comes

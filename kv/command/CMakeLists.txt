@@ -24,6 +24,7 @@ cairn_library(kv_command
   codec/moved.cc
   util/range.cc
   codec/txn_codec.cc
+  util/hex.cc
   util/key_set.cc
   requests/range_rules.cc
   requests/traits.cc

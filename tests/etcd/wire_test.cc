@@ -176,7 +176,8 @@ TEST(EtcdWire, TimeoutsAndMessagesOfGrpc) {
   for (const auto text : {"", "S", "5", "-1S", "123456789S", "5s"})
     EXPECT_FALSE(parse_grpc_timeout(text)) << text;
   EXPECT_EQ(encode_grpc_message("50% \xc3\xa4\n"), "50%25 %C3%A4%0A");
-  EXPECT_EQ(decode_grpc_message("50%25 %c3%A4%zz%"), "50% \xc3\xa4%zz%");
+  EXPECT_EQ(decode_grpc_message("50%25 %c3%A4"), "50% \xc3\xa4");
+  EXPECT_EQ(decode_grpc_message("50%25 %zz%"), "50%25 %zz%");
 }
 
 TEST(EtcdWire, EachMethodIsFoundByItsPaths) {

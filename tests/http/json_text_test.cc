@@ -5,6 +5,8 @@
 #include <boost/json.hpp>
 #include <random>
 
+#include "http/text/encodings.h"
+
 namespace cairn::http {
 namespace {
 
@@ -99,6 +101,10 @@ TEST(JsonText, Base64Url_EveryLength_ComesBack) {
   for (const char* bad : {"A", "AAAAA", "Zg==", "Zh", "Zm9", "a+b/", "Zm 9v", "\xc3\xa9"}) {
     EXPECT_EQ(decode_base64url(bad), std::nullopt) << bad;
   }
+}
+
+TEST(JsonText, Base64Url_BothOwnCharacters_AreRead) {
+  EXPECT_EQ(decode_base64url("-_8"), "\xfb\xff");
 }
 
 TEST(JsonText, Numbers_OfEveryLength_HaveNoLeadingZero) {

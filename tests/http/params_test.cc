@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "http/text/encodings.h"
+
 namespace cairn::http {
 namespace {
 

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "kv/command/util/plain_text.h"
+
 namespace cairn::http {
 namespace {
 
@@ -28,7 +30,7 @@ TEST(Times, Durations_HaveUnitsOrAreSeconds) {
 std::string time_in_utc(const char* text) {
   const auto time = parse_time(text, WallTime(1h));
   std::string out;
-  if (time) append_time(out, *time);
+  if (time) kv::append_utc_time(out, time->time_since_epoch().count());
   return out;
 }
 

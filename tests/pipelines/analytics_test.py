@@ -85,19 +85,6 @@ class ToArrow(WithNodes):
             self.assertEqual(self.client.to_arrow("m/")["value"].to_pylist(), ["old"] * 3000)
         self.assertEqual(self.client.get("m/999").text, "new")
 
-    def test_below_level_five_they_need_history_and_warn_without(self):
-        def values_while_all_become(value):
-            with self.before_first("revision", lambda: [
-                    self.cluster.nodes[0].write(f"p/{number}", value) for number in range(20)]):
-                return set(self.client.to_arrow("p/")["value"].to_pylist())
-
-        self.begin(1, "--partitions", "4", "--feature-level", "4")
-        self.client.put("p/0", "1")
-        with self.assertWarnsRegex(RuntimeWarning, "history"):
-            self.assertEqual(values_while_all_become("2"), {"2"})
-        self.assertEqual(self.cluster.kvctl("history", "10m")[0], 0)
-        self.assertEqual(values_while_all_become("3"), {"2"})
-
     def test_a_partial_view_must_be_asked_for(self):
         self.begin()
         self.client.put("r/open", "1")

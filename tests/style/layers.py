@@ -17,7 +17,7 @@ MAY_INCLUDE = {
              "net/stream/strangers.h",
              "net/stream/tally.h", "net/port/socket_types.h", "kv/store/host/io_thread.h",
              "kv/command/types/option_table.h", "kv/command/util/fair_share.h",
-             "kv/command/requests/", "wal/process.h", "wal/port/"),
+             "kv/command/util/plain_text.h", "kv/command/requests/", "wal/process.h", "wal/port/"),
     "tools": ("raft/", "wal/", "net/", "kv/", "http/", "cairn/"),
     "tests": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),
     "benchmarks": ("raft/", "wal/", "net/", "kv/", "http/", "tools/", "cairn/"),

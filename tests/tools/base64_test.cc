@@ -1,6 +1,7 @@
-#include "http/text/json_text.h"
 
 #include <gtest/gtest.h>
+
+#include "http/text/encodings.h"
 
 namespace cairn::http {
 namespace {
@@ -22,7 +23,8 @@ TEST(Base64, Decode_WhatWasEncoded_Same) {
 }
 
 TEST(Base64, Decode_NoBase64_Refused) {
-  for (const char* bad : {"Zg", "Zg=", "Z===", "Zm9v!", "Zm 9", "=Zm9"}) {
+  for (const char* bad :
+       {"Zg", "Zg=", "Z===", "Zm9v!", "Zm 9", "=Zm9", "Zm9v    ", "Zg= ", "====", "-_8="}) {
     EXPECT_FALSE(decode_padded_base64(bad)) << bad;
   }
 }

@@ -170,10 +170,10 @@ class StatusTest(DoorTest):
         self.assertIn("  - node 3 takes a snapshot of partition 0 from node 1", out)
         self.assertIn("  - versions differ: 0.1.0 on 1, 2; 0.2.0 on 3", out)
 
-    def test_nodes_of_an_older_version_are_said_to_be_that(self):
+    def test_a_node_that_refuses_its_status_is_said_to_be_up(self):
         del self.nodes[2].answers["/v1/node"]
-        self.assertIn("node 3 is up, but gives no status here: it runs a version without kvctl "
-                      "status", self.status()[1])
+        self.assertIn(f"node 3 is up, but gives no status here: {self.nodes[2].url}: ",
+                      self.status()[1])
 
     def test_nobody_is_reached(self):
         code, out, err = run(KVCTL, "status", environment={

@@ -142,6 +142,18 @@ class KvctlTest(DoorTest):
         self.refused(2, "del")
         self.refused(2, "del", "k", "--prefix", "p")
 
+    def test_all_keys_are_deleted_at_a_node_that_awaits_its_upgrade(self):
+        self.door.items[b"k"] = b""
+        self.door.script = [(400, "bad_request", False, "no")]
+        self.ok("del", "--prefix", "", "--all")
+        self.assertEqual([request[1] for request in self.door.requests],
+                         ["/v1/kv?prefix=&all=true", "/v1/kv?prefix="])
+        self.assertEqual(self.door.items, {})
+
+    def test_a_look_alike_in_a_zone_is_named(self):
+        self.assertIn("U+2013", self.refused(2, "member", "zone", "1=eu\u2013west"))
+        self.assertEqual(self.door.requests, [])
+
     def test_scan_follows_cursors(self):
         self.door.items.update({b"p/%d" % i: b"v%d" % i for i in range(7)})
         self.door.items[b"q"] = b"x"
@@ -193,7 +205,7 @@ class KvctlTest(DoorTest):
         self.door.items[b"k"] = b"v"
         with tempfile.NamedTemporaryFile() as file:
             for saved in (b"\xef\xbb\xbfsesame\r\n", "sesame\r\n".encode("utf-16"), b'"sesame"',
-                          "\u00a0sesame\u200b\n\n".encode(), b"# for ann\rsesame\r"):
+                          b" sesame\n\n", b"# for ann\rsesame\r"):
                 with open(file.name, "wb") as out:
                     out.write(saved)
                 self.ok("get", "k", "--token-file", file.name)
@@ -201,6 +213,7 @@ class KvctlTest(DoorTest):
             with open(file.name, "wb") as out:
                 out.write(b"sesame\nanother\n")
             self.refused(2, "get", "k", "--token-file", file.name)
+        self.assertIn("U+200B", self.refused(2, "get", "k", "--token", "sesame\u200b"))
 
     def test_cluster_and_ring(self):
         status, out, err = self.kvctl("cluster")
@@ -325,7 +338,7 @@ class KvctlTest(DoorTest):
 
     def test_help_for_a_misspelt_command_suggests_the_right_one(self):
         self.assertEqual(self.kvctl("help", "imprt"), (
-            0, self.ok("help"), 'warning: there is no command "imprt"; did you mean import?\n'))
+            2, b"", 'error: there is no command "imprt"; did you mean import?\n'))
         self.ok("help", "completion")
 
     def test_help_has_groups_and_begins_with_the_everyday_commands(self):

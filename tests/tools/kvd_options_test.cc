@@ -94,15 +94,16 @@ TEST_F(KvdOptionsTest, Member_AsInTheContract) {
 
 TEST_F(KvdOptionsTest, Cluster_AsPeoplePasteIt_Taken) {
   for (const char* list :
-       {"1=127.0.0.1:9001, 2=127.0.0.1:9002,", " 1 = 127.0.0.1:9001 ,\n2=127.0.0.1:9002",
-        "1=127.0.0.1\xef\xbc\x9a"
-        "9001\xef\xbc\x8c\xe3\x80\x80"
-        "2=127.0.0.1:9002"}) {
+       {"1=127.0.0.1:9001, 2=127.0.0.1:9002,", " 1 = 127.0.0.1:9001 ,\n2=127.0.0.1:9002"}) {
     ASSERT_EQ(read({"--id", "1", "--peer", "127.0.0.1:9001", "--cluster", list}), "") << list;
     ASSERT_EQ(options_.store.cluster.size(), 2u) << list;
     EXPECT_EQ(options_.store.cluster[0].peer, "127.0.0.1:9001");
     EXPECT_EQ(options_.store.cluster[1].peer, "127.0.0.1:9002");
   }
+  EXPECT_EQ(read({"--id", "1", "--cluster",
+                  "1=127.0.0.1\uff1a"
+                  "9001"}),
+            "--cluster: it has \uff1a (U+FF1A), which is not ASCII; retype it");
 }
 
 TEST_F(KvdOptionsTest, BadCluster_NamesTheEntry) {

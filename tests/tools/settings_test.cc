@@ -9,6 +9,7 @@
 #include <map>
 
 #include "tools/lib/settings/environment.h"
+#include "tools/lib/settings/toml_file.h"
 #include "tools/lib/text/file_text.h"
 
 namespace cairn::tools {
@@ -216,7 +217,14 @@ TEST_F(SettingsTest, Flags_Wrong_Named) {
 TEST_F(SettingsTest, Flags_Misspelt_NearNameIsTold) {
   EXPECT_EQ(load({"--datadir=x"}), "unknown flag --datadir; did you mean --data-dir?");
   ASSERT_EQ(load({"\u2013http", "x"}), "");
-  EXPECT_EQ(settings_.unexpected(), "unexpected argument \"\u2013http\"; did you mean --http?");
+  EXPECT_EQ(
+      settings_.unexpected(),
+      "unexpected argument \"\u2013http\"; it has \u2013 (U+2013), which is not ASCII; retype it");
+}
+
+TEST_F(SettingsTest, Flags_WithOneDash_NearNameIsTold) {
+  ASSERT_EQ(load({"-http", "x"}), "");
+  EXPECT_EQ(settings_.unexpected(), "unexpected argument \"-http\"; did you mean --http?");
 }
 
 TEST_F(SettingsTest, Flags_WhatIsNoName_IsNotRepeated) {
@@ -279,16 +287,35 @@ TEST_F(SettingsTest, Path_ThatExists_TakenAsItIs) {
 
 TEST_F(SettingsTest, List_AsPeoplePasteIt_Taken) {
   const std::vector<std::string> names{"a", "b", "c"};
-  for (const char* text : {"a, b ,c,", "\"a\",\"b\",\"c\"",
-                           "\xc2\xa0"
-                           "a\xef\xbc\x8c"
-                           "b\xe3\x80\x80,c",
-                           "\u201c"
-                           "a,b,c\u201d",
-                           "a,b,\xef\xbd\x83"}) {
+  for (const char* text : {"a, b ,c,", R"("a","b","c")", "'a,b,c'"}) {
     ASSERT_EQ(load({std::string("--allow-host=") + text}), "");
     EXPECT_EQ(settings_.list("allow-host"), names) << text;
   }
+}
+
+TEST_F(SettingsTest, Value_WithALookAlike_NamesIt) {
+  for (const auto& [flag, named] : {std::pair{"--allow-host=\u00a0a", "U+00A0"},
+                                    {"--allow-host=a\uff0cb", "\uff0c (U+FF0C)"},
+                                    {"--allow-host=\u201ca,b\u201d", "\u201c (U+201C)"},
+                                    {"--partitions=\uff12", "U+FF12"}})
+    EXPECT_NE(load({flag}).find(named), std::string::npos) << flag;
+  ASSERT_EQ(load({"--allow-host=zürich"}), "");
+  EXPECT_EQ(settings_.text("allow-host"), "zürich");
+}
+
+TEST_F(SettingsTest, File_Utf16WithoutItsMark_Refused) {
+  write_file(std::string("a\0=\0001\0", 6));
+  EXPECT_EQ(load_with_file({}).find(path_ + ":1: "), 0u);
+}
+
+TEST_F(SettingsTest, File_WhatTomlQuotedWrites_IsReadBack) {
+  std::string text = "ä€😀\u0085\u2028";
+  for (int c = 1; c < 128; ++c) text += static_cast<char>(c);
+  write_file("data_dir = " + toml_quoted(text));
+  ASSERT_EQ(load_with_file({}), "");
+  EXPECT_EQ(settings_.text("data-dir"), text);
+  EXPECT_EQ(toml_quoted(""), R"("")");
+  EXPECT_EQ(toml_quoted(R"(C:\ü "a")"), R"("C:\\ü \"a\"")");
 }
 
 TEST_F(SettingsTest, File_AsEditorsSaveIt_Taken) {
@@ -302,7 +329,7 @@ TEST_F(SettingsTest, File_AsEditorsSaveIt_Taken) {
     crlf += c == '\n' ? "\r\n" : std::string(1, c);
     cr += c == '\n' ? '\r' : c;
   }
-  for (const std::string& text : {plain, "\xef\xbb\xbf" + plain, wide, wide.substr(2), crlf, cr}) {
+  for (const std::string& text : {plain, "\xef\xbb\xbf" + plain, wide, crlf, cr}) {
     write_file(text);
     ASSERT_EQ(load_with_file({}), "") << text;
     EXPECT_EQ(settings_.number("partitions"), 2u);
@@ -314,14 +341,14 @@ TEST_F(SettingsTest, File_CurlyQuotes_Named) {
   write_file("http = 'a:1'\ndata_dir = \u201cd1\u201d\n");
   const std::string error = load_with_file({});
   EXPECT_EQ(error.find(path_ + ":2: "), 0u) << error;
-  EXPECT_NE(error.find("it has \u201c in place of \""), std::string::npos) << error;
+  EXPECT_NE(error.find("it has \u201c (U+201C)"), std::string::npos) << error;
 }
 
 TEST_F(SettingsTest, File_OfAnOldCodePageOrWithOddBlanks_SaysWhatToDo) {
   write_file("# caf\xe9\nhttp = 'a:1'\n");
   EXPECT_NE(load_with_file({}).find("save the file as UTF-8"), std::string::npos);
   write_file("http\u00a0= 'a:1'\n");
-  EXPECT_NE(load_with_file({}).find("a blank that is no space"), std::string::npos);
+  EXPECT_NE(load_with_file({}).find("U+00A0"), std::string::npos);
 }
 
 TEST(UnreadVariables, MisspeltOnesAreToldButNotThoseOfKubernetes) {

@@ -269,7 +269,7 @@ void add_named_commands(std::vector<AuthCommand>& all, const std::string& kind,
                }}});
 }
 
-/// Says false if it cannot be told, as below feature level 5.
+/// Says false if it cannot be told.
 bool has_living_leases(const Context& context) {
   const Answer answer =
       context.client.send_within({"GET", "/v1/leases?limit=1", {}, ""}, std::chrono::seconds{1});

@@ -5,8 +5,8 @@
 #include <chrono>
 #include <cstdint>
 
-#include "http/text/times.h"
 #include "kv/command/util/count_text.h"
+#include "kv/command/util/plain_text.h"
 #include "kv/offline/restore/rewind.h"
 #include "tools/lib/text/units.h"
 
@@ -28,12 +28,13 @@ class ShownCensus final : public kv::HistoryCensus {
 
 std::string date_text(std::chrono::system_clock::time_point time) {
   std::string text;
-  http::append_time(text, std::chrono::floor<std::chrono::milliseconds>(time));
+  kv::append_utc_time(text, time.time_since_epoch() / std::chrono::milliseconds(1));
   return text;
 }
 
 std::string taken_text(const kv::BackupHeader& header) {
-  return date_text(http::WallTime(std::chrono::milliseconds(header.wall_ms)));
+  return date_text(
+      std::chrono::system_clock::time_point(std::chrono::milliseconds(header.wall_ms)));
 }
 
 std::string summary_text(const std::string& name, const CheckedBackup& backup) {

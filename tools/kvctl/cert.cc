@@ -15,7 +15,7 @@
 #include <system_error>
 #include <vector>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 #include "net/address.h"
 #include "net/tls/tls_context.h"
 #include "tools/kvctl/flags.h"

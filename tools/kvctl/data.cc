@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "kv/command/util/count_text.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
@@ -164,7 +164,7 @@ int del_prefix(const Context& context) {
     HttpResponse response;
     Answer step = fetch_answer(context, request);
     // Nodes of 0.9.0 neither know nor need the parameter.
-    if (says_all && parse_problem(step.response).reason == Problem::Reason::kUnknownParameter) {
+    if (says_all && parse_problem(step.response).code == "bad_request") {
       says_all = false;
       continue;
     }

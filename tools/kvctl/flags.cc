@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "http/text/times.h"
+#include "kv/command/util/plain_text.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/units.h"
@@ -78,9 +79,10 @@ PastParameter past_named(const std::string& text) {
     time.remove_prefix(time.rfind('-') + 1);
   }
   const auto date = time.starts_with('-') ? std::nullopt : http::parse_time(time, {});
+  if (!date || *date < http::WallTime()) return {"at", text};
   std::string written;
-  if (date) http::append_time(written, *date);
-  return {"at", date ? written : text};
+  kv::append_utc_time(written, date->time_since_epoch().count());
+  return {"at", written};
 }
 
 std::string time_parameter(std::chrono::milliseconds time) {

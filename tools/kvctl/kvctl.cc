@@ -258,6 +258,10 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   return verb.run({settings, arguments, *output, client});
 }
 
+int refuse_unknown_verb(const std::string& name) {
+  return fail(kUsage, "there is no command \"" + name + '"' + advice_on_unknown_verb(name));
+}
+
 int kvctl_main(std::vector<std::string> words) {
   prepare_standard_streams();
   std::signal(SIGPIPE, SIG_IGN);
@@ -274,12 +278,10 @@ int kvctl_main(std::vector<std::string> words) {
   words.erase(words.begin() + static_cast<std::ptrdiff_t>(at));
   if (name == "help") {
     const Verb* verb = words.empty() ? nullptr : find_verb(words[0]);
-    const bool printed = print(verb ? verb_help(*verb) : general_help());
-    // The status stays 0, since scripts for earlier releases may rely on it.
     if (!verb && !words.empty() && !words[0].starts_with('-') && words[0] != "help" &&
         words[0] != "completion")
-      say("warning: there is no command \"" + words[0] + '"' + advice_on_unknown_verb(words[0]));
-    return printed ? kDone : kRefused;
+      return refuse_unknown_verb(words[0]);
+    return print(verb ? verb_help(*verb) : general_help()) ? kDone : kRefused;
   }
   if (name == "completion") {
     const std::string script = words.size() == 1 ? completion(words[0]) : "";
@@ -287,9 +289,7 @@ int kvctl_main(std::vector<std::string> words) {
     return print(script) ? kDone : kRefused;
   }
   const Verb* verb = find_verb(name);
-  if (!verb)
-    return fail(kUsage, "there is no command \"" + name + '"' + advice_on_unknown_verb(name));
-  return run_verb(*verb, words);
+  return verb ? run_verb(*verb, words) : refuse_unknown_verb(name);
 }
 
 }  // namespace

@@ -340,6 +340,8 @@ int list(const Context& context) {
 }
 
 int member(const Context& context) {
+  for (const std::string& word : context.arguments)
+    if (const auto found = look_alike_in(word)) return usage('"' + word + "\": " + *found);
   const std::string& what = context.arguments[0];
   if (what == "add") return add(context);
   if (what == "remove") return remove(context);

@@ -96,8 +96,6 @@ void ask_status_at(const Endpoint& endpoint, AskedNode& node, steady_clock::time
   const Exchange got = client.send({"GET", "/v1/node", {}, ""}, deadline);
   if (!got.response)
     node.error = endpoint.url() + ": " + got.error;
-  else if (got.response->status == 404)
-    node.error = "it runs a version without kvctl status";
   else if (got.response->status >= 400)
     node.error = endpoint.url() + ": " + parse_problem(*got.response).code;
   else

@@ -7,7 +7,7 @@
 #include <cstdio>
 
 #include "cairn/kv/item.h"
-#include "http/text/times.h"
+#include "kv/command/util/plain_text.h"
 #include "kv/offline/recover/recover.h"
 #include "tools/kvctl/flags.h"
 #include "tools/kvctl/kvctl.h"
@@ -38,7 +38,7 @@ std::string keys_of(const kv::RecoveredPart& part) {
 
 std::string backup_date(const kv::Recovery& recovery) {
   std::string text;
-  http::append_time(text, http::WallTime(std::chrono::milliseconds(recovery.backup_ms)));
+  kv::append_utc_time(text, recovery.backup_ms);
   return text;
 }
 
@@ -46,8 +46,8 @@ std::string backup_date(const kv::Recovery& recovery) {
 std::string date_of(const kv::RecoveredPart& part) {
   std::string text;
   if (part.revision != 0)
-    http::append_time(text,
-                      std::chrono::floor<std::chrono::milliseconds>(kv::time_of(part.revision)));
+    kv::append_utc_time(
+        text, kv::time_of(part.revision).time_since_epoch() / std::chrono::milliseconds(1));
   return text;
 }
 

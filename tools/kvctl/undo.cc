@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -140,32 +139,22 @@ void append_steps(const Step& differences, std::vector<Step>& steps) {
   }
 }
 
-/// Cuts the differences into transactions. Unless `may_span`, each stays within one partition.
-int plan_steps(const Context& context, const std::vector<Difference>& differences, bool may_span,
-               std::vector<Step>& steps) {
-  HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
-  const bool several = !may_span && json_array(json_object(response.body), "partitions").size() > 1;
-  std::map<std::uint64_t, Step> by_partition;
-  for (const Difference& difference : differences) {
-    if (difference.skipped()) continue;
-    const HttpRequest ring{"GET", "/v1/ring/" + percent_encode(difference.key()), {}, ""};
-    if (int status = several ? exchange(context, ring, response) : kDone) return status;
-    by_partition[several ? json_number(json_object(response.body), "partition") : 0].push_back(
-        &difference);
-  }
-  for (const auto& [partition, all] : by_partition) append_steps(all, steps);
-  if (steps.size() <= 1) return kDone;
+/// Cuts the differences into transactions.
+std::vector<Step> plan_steps(const std::vector<Difference>& differences) {
+  Step all;
+  for (const Difference& difference : differences)
+    if (!difference.skipped()) all.push_back(&difference);
+  std::vector<Step> steps;
+  append_steps(all, steps);
+  if (steps.size() <= 1) return steps;
   // What makes room goes first, so that a quota which holds the result is never in the way.
   steps.clear();
   for (const bool grows : {false, true}) {
-    for (const auto& [partition, all] : by_partition) {
-      Step part = all;
-      std::erase_if(part, [grows](const Difference* one) { return one->grows() != grows; });
-      append_steps(part, steps);
-    }
+    Step part = all;
+    std::erase_if(part, [grows](const Difference* one) { return one->grows() != grows; });
+    append_steps(part, steps);
   }
-  return kDone;
+  return steps;
 }
 
 std::string step_body(const Step& step) {
@@ -259,20 +248,14 @@ int undo(const Context& context) {
   if (context.arguments[0].empty() && !context.settings.on("all"))
     return fail(kUsage, "an empty prefix means every key there is; add --all if so");
   std::vector<Difference> differences;
-  std::vector<Step> steps;
   HttpResponse response;
   if (int status = exchange(context, {"GET", "/v1/history", {}, ""}, response)) return status;
   const auto history = json_object(response.body);
   warn_if_history_is_off(history);
-  if (int status = exchange(context, {"GET", "/v1/node", {}, ""}, response)) return status;
-  // From that level on, items record their ttl and transactions span partitions.
-  const bool at_fifth_level = json_number(json_object(response.body), "feature_level") >= 5;
-  const std::uint64_t ttls_unknown_until =
-      at_fifth_level ? json_number(history, "ttls_unknown_until") : UINT64_MAX;
   if (int status = find_differences(context, differences)) return status;
-  if (int status = plan_steps(context, differences, at_fifth_level, steps)) return status;
+  const std::vector<Step> steps = plan_steps(differences);
   if (int status = show_differences(context, differences, steps.size())) return status;
-  warn_of_unknown_ttls(differences, ttls_unknown_until);
+  warn_of_unknown_ttls(differences, json_number(history, "ttls_unknown_until"));
   if (const auto skipped = std::ranges::count_if(differences, &Difference::skipped); skipped > 0)
     say("keys that are skipped because they have or had a lease or a ttl: " +
         std::to_string(skipped));

@@ -92,7 +92,7 @@ std::optional<std::string> links_text(std::string_view name, int nodes) {
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (!file.eof()) return std::nullopt;
   text.resize(static_cast<std::size_t>(file.gcount()));
-  return tools::plain_file_text(std::move(text));
+  return tools::plain_utf8_text(std::move(text));
 }
 
 }  // namespace

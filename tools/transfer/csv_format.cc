@@ -183,8 +183,8 @@ bool is_header(const CsvRow& row, const CsvLayout& layout) {
   const std::vector<std::string>& titles = layout.header.cells;
   return !titles.empty() && row.cells.size() > std::max(layout.key, layout.value) &&
          without_blanks(row.cells[layout.key]) == without_blanks(titles[layout.key]) &&
-         lower_case(plain_word(row.cells[layout.value])) ==
-             lower_case(plain_word(titles[layout.value]));
+         lower_case(plain_title(row.cells[layout.value])) ==
+             lower_case(plain_title(titles[layout.value]));
 }
 
 /// Says whether the row is a line of dashes, as sqlcmd, psql and Markdown put below a header.

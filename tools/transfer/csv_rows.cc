@@ -49,7 +49,7 @@ std::optional<std::size_t> CsvRow::column(std::string_view title) const {
   if (found == cells.end())
     found = std::ranges::find_if(cells, [title](const std::string& cell) {
       return cell.size() < title.size() + kTitlePaddingMax &&
-             lower_case(plain_word(cell)) == lower_case(title);
+             lower_case(plain_title(cell)) == lower_case(title);
     });
   if (found == cells.end()) return std::nullopt;
   return found - cells.begin();

@@ -77,7 +77,7 @@ std::uint64_t LeaseCopies::copy_for(const Record& record) {
 
 void LeaseCopies::stop_keeping_ids() {
   if (!std::exchange(keeps_ids_, false)) return;
-  say("warning: the leases get new ids, since only a cluster of one partition at feature level 5 "
+  say("warning: the leases get new ids, since only a cluster of one partition "
       "lets a client choose them. Their owners cannot renew them, so their keys end one ttl after "
       "this import");
 }

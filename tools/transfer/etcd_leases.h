@@ -38,7 +38,7 @@ class LeaseCopies {
 
  private:
   using Clock = std::chrono::steady_clock;
-  /// The source's id and a partition, because below feature level 5 a lease stays within one.
+  /// The source's id and a partition, so that each copy lies in the partition of its keys.
   using Name = std::pair<std::uint64_t, std::uint32_t>;
   struct Copy {
     std::uint64_t id = 0;

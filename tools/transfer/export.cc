@@ -5,7 +5,6 @@
 #include <unordered_map>
 #include <utility>
 
-#include "kv/cluster/placement/scope.h"
 #include "tools/lib/output/console.h"
 #include "tools/lib/output/progress_line.h"
 #include "tools/lib/text/json_view.h"
@@ -23,28 +22,15 @@ class Exporter {
 
   Export run() {
     ttls_unknown_until_ = session_.ttls_unknown_until();
-    if (options_.past.empty() &&
-        (session_.spans_partitions() ||
-         kv::prefix_in_one_partition(options_.prefix, session_.partitions())))
-      return until_whole(query_, false);
-    const std::string past = options_.past.empty() ? "" : "&" + options_.past;
-    const auto first = session_.get("/v1/kv?" + query_ + "&limit=1&keys_only" + past);
-    const std::string at_revision = query_ + "&revision=" + json_text(first, "revision");
-    if (!past.empty()) return until_whole(at_revision, false);
-    try {
-      return until_whole(at_revision, true);
-    } catch (const RequestFailure& failure) {
-      if (failure.code() != "compacted" && failure.code() != "upgrade_pending") throw;
-    }
-    say("warning: below feature level 5, each partition is read from a separate snapshot. Finish "
-        "the upgrade, or turn on history with `kvctl history 10m`");
-    return until_whole(query_, false);
+    if (options_.past.empty()) return until_whole(query_);
+    const auto first = session_.get("/v1/kv?" + query_ + "&limit=1&keys_only&" + options_.past);
+    return until_whole(query_ + "&revision=" + json_text(first, "revision"));
   }
 
  private:
-  Export until_whole(const std::string& query, bool count_down_ttls) {
+  Export until_whole(const std::string& query) {
     for (int attempt = 1;; ++attempt) {
-      if (auto whole = read_once(query, count_down_ttls)) return std::move(*whole);
+      if (auto whole = read_once(query)) return std::move(*whole);
       if (attempt == kExportAttemptsMax)
         throw Failure(
             "the nodes keep losing the snapshot of the list. Run it again when they are stable, or "
@@ -55,9 +41,8 @@ class Exporter {
   }
 
   /// Returns nothing if the list has left its moment.
-  std::optional<Export> read_once(const std::string& query, bool count_down_ttls) {
+  std::optional<Export> read_once(const std::string& query) {
     Listing listing(session_, query);
-    Lookup present(session_, end_of_prefix(options_.prefix), true);
     ProgressLine progress("exported");
     Export result;
     std::string line;
@@ -66,7 +51,6 @@ class Exporter {
       if (listing.is_filtered()) note_filter();
       if (listing.has_moved() && !listing.is_filtered()) return std::nullopt;
       if (item == nullptr) break;
-      if (item->ttl_ms != 0 && count_down_ttls) count_down(*item, present.find(item->key));
       if (item->lease == 0 && item->revision <= ttls_unknown_until_) ++result.unknown_ttls;
       if (item->lease != 0) item->ttl_ms = time_left_of(item->lease);
       line.clear();
@@ -86,14 +70,6 @@ class Exporter {
     if (!std::exchange(told_of_filter_, true))
       say("warning: keys that you may not read are left out, and the parts between them are read "
           "from separate snapshots");
-  }
-
-  /// A read at a revision shows the whole ttl of a put. Only the present knows what is left of it.
-  static void count_down(StoredItem& item, const StoredItem* now) {
-    if (now == nullptr)
-      item.ttl_ms = 1;
-    else if (now->revision == item.revision)
-      item.ttl_ms = now->ttl_ms;
   }
 
   /// Returns 0 if the user may not know.

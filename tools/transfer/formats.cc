@@ -10,7 +10,7 @@
 #include <cctype>
 #include <map>
 
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "tools/lib/text/units.h"
 #include "tools/transfer/descriptor.h"
 #include "tools/transfer/json_input.h"

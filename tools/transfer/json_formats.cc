@@ -3,7 +3,7 @@
 #include <initializer_list>
 #include <utility>
 
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "tools/lib/text/units.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"

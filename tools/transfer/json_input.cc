@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 #include "tools/lib/text/plain_text.h"
 #include "tools/lib/text/text_table.h"

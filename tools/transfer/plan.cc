@@ -26,7 +26,7 @@ class QuotaForecast {
     try {
       answer = session.get("/v1/quotas");
     } catch (const RequestFailure& failure) {
-      // A cluster of an older release has none. Quotas are enforced at each write in any case.
+      // A refusal only costs the forecast, since quotas are enforced at each write.
       if (failure.code().empty()) throw;
     }
     for (const auto& value : json_array(answer, "quotas")) {
@@ -114,7 +114,7 @@ class Planner {
  private:
   /// Returns whether the user could see all present items.
   bool compare_named_keys() {
-    Lookup present(session_, source_.last_key() + '\0', false);
+    Lookup present(session_, source_.last_key() + '\0');
     ProgressLine progress("compared");
     bool sees_all = true;
     while (std::optional<Record> record = source_.next()) {

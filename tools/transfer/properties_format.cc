@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 #include "tools/transfer/failure.h"
 #include "tools/transfer/formats.h"

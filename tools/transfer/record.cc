@@ -1,10 +1,11 @@
 #include "tools/transfer/record.h"
 
 #include <algorithm>
+#include <boost/json/serialize.hpp>
 #include <cmath>
 #include <cstdlib>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 #include "tools/lib/text/text_table.h"
 #include "tools/lib/text/units.h"
@@ -33,23 +34,7 @@ std::string place_of(const Record& record) {
 }
 
 void append_json_string(std::string& out, std::string_view text) {
-  out += '"';
-  const char* plain = text.data();
-  const char* const end = plain + text.size();
-  for (const char* at = plain; at != end; ++at) {
-    const auto byte = static_cast<unsigned char>(*at);
-    if (byte >= 0x20 && byte != '"' && byte != '\\') continue;
-    out.append(plain, at);
-    plain = at + 1;
-    if (byte >= 0x20)
-      out += {'\\', *at};
-    else if (byte == '\n' || byte == '\t')
-      out += byte == '\n' ? "\\n" : "\\t";
-    else
-      http::append_hex(out.append("\\u00"), byte);
-  }
-  out.append(plain, end);
-  out += '"';
+  out += boost::json::serialize(boost::json::string_view(text));
 }
 
 void append_json_member(std::string& out, std::string_view name, std::string_view bytes) {

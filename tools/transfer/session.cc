@@ -59,14 +59,10 @@ const kv::PartitionMap& Session::partition_map() {
       if (const auto* one = value.if_object())
         told.back().intervals.push_back({json_number(*one, "first"), json_number(*one, "last")});
   }
-  // An older node tells no intervals, and has those of the founding.
+  // The map only groups the writes, so a wrong one does no harm.
   const auto count = std::max(static_cast<std::uint32_t>(told.size()), 1U);
   const auto map = kv::PartitionMap::make(kv::PartitionMap::kFoundingEpoch, {}, std::move(told));
   return partition_map_ = map ? *map : kv::PartitionMap::founding(count, {});
-}
-
-bool Session::spans_partitions() {
-  return json_number(get("/v1/node"), "feature_level") >= 5;
 }
 
 bool Session::keeps_ttls() {
@@ -74,7 +70,6 @@ bool Session::keeps_ttls() {
 }
 
 std::uint64_t Session::ttls_unknown_until() {
-  if (json_number(get("/v1/node"), "feature_level") < 5) return UINT64_MAX;
   return json_number(get("/v1/history"), "ttls_unknown_until");
 }
 
@@ -133,11 +128,10 @@ void Listing::fetch() {
   limit_ = std::min(limit_ * 4, kPageItemsMax);
 }
 
-Lookup::Lookup(Session& session, const std::string& end, bool keys_only) : session_(session) {
+Lookup::Lookup(Session& session, const std::string& end) : session_(session) {
   const std::string bound =
       end.size() <= kListBoundBytesMax ? end : end_of_prefix(end.substr(0, kListBoundBytesMax));
   if (!bound.empty()) rest_of_query_ = "&end=" + percent_encode(bound);
-  if (keys_only) rest_of_query_ += "&keys_only";
 }
 
 const StoredItem* Lookup::find(const std::string& key) {

@@ -50,8 +50,6 @@ class Session {
   /// It is read once. If keys move later, a batch only costs more, since it may span partitions.
   [[nodiscard]] const kv::PartitionMap& partition_map();
   [[nodiscard]] std::uint32_t partitions() { return partition_map().size(); }
-  /// Says whether a transaction or a list is one moment across partitions: from feature level 5 on.
-  [[nodiscard]] bool spans_partitions();
   /// Says whether a put can keep its key's ttl: from feature level 11 on.
   [[nodiscard]] bool keeps_ttls();
   /// Items up to this revision were put below feature level 5, and show no ttl if they have one.
@@ -114,7 +112,7 @@ class Listing {
 class Lookup {
  public:
   /// All keys will be below `end`, unless that is empty.
-  Lookup(Session& session, const std::string& end, bool keys_only);
+  Lookup(Session& session, const std::string& end);
 
   /// The next call invalidates the result.
   [[nodiscard]] const StoredItem* find(const std::string& key);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "tools/transfer/failure.h"
 
 namespace cairn::tools::transfer {
@@ -77,7 +77,7 @@ void TextInput::detect_encoding() {
     encoding_ = start[0] == '\xff' ? Encoding::kUtf16Little : Encoding::kUtf16Big;
     mark = 2;
   } else if (start.size() >= 2 && (start[0] == 0) != (start[1] == 0)) {
-    encoding_ = start[1] == 0 ? Encoding::kUtf16Little : Encoding::kUtf16Big;
+    throw BadInput("it is binary, or UTF-16 without a byte order mark; save it as UTF-8");
   } else {
     encoding_ = Encoding::kUtf8;
     if (start.starts_with(kByteOrderMark)) mark = kByteOrderMark.size();
@@ -86,29 +86,12 @@ void TextInput::detect_encoding() {
 }
 
 std::string TextInput::take_utf16() {
-  constexpr char kNotUtf8 = '\xff';
-  const std::size_t high = encoding_ == Encoding::kUtf16Big ? 0 : 1;
-  const auto unit_at = [&](std::size_t at) {
-    return unsigned{static_cast<unsigned char>(undecoded_[at + high])} << 8 |
-           static_cast<unsigned char>(undecoded_[at + 1 - high]);
-  };
-  std::string text;
-  std::size_t at = 0;
-  // A character can take four bytes, so the last three wait for the next piece.
-  while (undecoded_.size() - at >= (ended_ ? 2u : 4u)) {
-    const unsigned unit = unit_at(at);
-    at += 2;
-    if ((unit & 0xf800) != 0xd800) {
-      http::append_utf8(text, unit);
-    } else if (unit < 0xdc00 && undecoded_.size() - at >= 2 && (unit_at(at) & 0xfc00) == 0xdc00) {
-      http::append_utf8(text, 0x10000 + ((unit & 0x3ff) << 10 | (unit_at(at) & 0x3ff)));
-      at += 2;
-    } else {
-      text += kNotUtf8;
-    }
-  }
-  undecoded_.erase(0, at);
-  if (ended_ && !undecoded_.empty()) text += kNotUtf8;
+  const bool is_big = encoding_ == Encoding::kUtf16Big;
+  // Half a unit, and the first half of a surrogate pair, wait for the next piece.
+  std::size_t size = ended_ ? undecoded_.size() : undecoded_.size() / 2 * 2;
+  if (!ended_ && size > 0 && (undecoded_[size - (is_big ? 2 : 1)] & 0xfc) == 0xd8) size -= 2;
+  std::string text = http::decode_utf16(std::string_view(undecoded_).substr(0, size), is_big);
+  undecoded_.erase(0, size);
   return text;
 }
 

@@ -19,8 +19,8 @@ inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 }
 
 /// Yields UTF-8 with "\n" at its line ends and without a byte order mark. It reads UTF-8, and
-/// UTF-16 that shows itself by its mark or by ASCII at its beginning. What is neither comes out as
-/// bytes that are not UTF-8, so that the parser can name their line.
+/// UTF-16 that has the mark. What is neither comes out as bytes that are not UTF-8, so that the
+/// parser can name their line.
 class TextInput {
  public:
   /// Fills a part of the buffer and returns the size of that part, which is 0 only at the end.

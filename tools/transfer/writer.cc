@@ -7,13 +7,12 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <thread>
 #include <utility>
 #include <vector>
 
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/util/count_text.h"
 #include "tools/lib/output/console.h"
@@ -33,8 +32,6 @@ constexpr std::size_t kDefaultValueBytesMax = 1u << 20;
 constexpr std::size_t kBatchBytesMax = 1u << 20;
 constexpr std::size_t kOpenBatchesBytesMax = 16u << 20;
 constexpr std::size_t kLanes = 4;
-constexpr const char* kApartBelowFifthLevel =
-    "the keys lie in several partitions and the cluster is below feature level 5";
 
 using Batch = std::vector<Change>;
 
@@ -274,26 +271,14 @@ Written write_in_batches(Session& session, const Plan& plan) {
   }
 }
 
-bool lies_in_several_partitions(Session& session, const Plan& plan) {
-  const kv::PartitionMap& map = session.partition_map();
-  std::set<std::uint32_t> partitions;
-  plan.for_each([&](const Change& change) {
-    if (change.action != Action::kSkip) partitions.insert(map.partition_of(change.record.key));
-  });
-  return partitions.size() > 1;
-}
-
 bool fits_one_transaction(const Plan& plan) {
   return plan.writes() <= 1 ||
          (plan.writes() <= kTxnOperationsMax && plan.bytes_to_write() <= kTxnBytesMax);
 }
 
-std::string too_much_for_one(const Plan& plan) {
-  return kv::count_text(plan.writes(), "change") + " of " + mebibytes(plan.bytes_to_write()) +
-         " are more than one transaction takes";
-}
-
-void announce_several_transactions(const std::string& why, bool atomic) {
+void announce_several_transactions(const Plan& plan, bool atomic) {
+  const std::string why = kv::count_text(plan.writes(), "change") + " of " +
+                          mebibytes(plan.bytes_to_write()) + " are more than one transaction takes";
   if (atomic) throw Failure(why + ". Nothing was written; leave out --atomic to write it in parts");
   say(why +
       ", so this import is not atomic: readers can see a part of it. If it stops, run it again");
@@ -303,7 +288,6 @@ void announce_several_transactions(const std::string& why, bool atomic) {
 
 Written write_plan(Session& session, const Plan& plan, bool atomic) {
   if (plan.writes() == 0) return {};
-  std::string why = too_much_for_one(plan);
   if (fits_one_transaction(plan)) {
     Batch all;
     plan.for_each([&all](Change&& change) {
@@ -313,11 +297,10 @@ Written write_plan(Session& session, const Plan& plan, bool atomic) {
       return {all.size(), 1, send_transaction(session, all)};
     } catch (const RequestFailure& failure) {
       if (all.size() == 1 || !needs_smaller_transactions(failure)) throw;
-      if (failure.code() == "cross_partition") why = kApartBelowFifthLevel;
     }
   }
   Extremes(plan).try_without_writing(session);
-  announce_several_transactions(why, atomic);
+  announce_several_transactions(plan, atomic);
   return write_in_batches(session, plan);
 }
 
@@ -330,10 +313,7 @@ void announce_plan(Session& session, const Plan& plan, bool atomic) {
   const std::optional<Change> longest = Extremes(plan).longest_value;
   if (longest && longest->record.value.size() > kDefaultValueBytesMax)
     send_transaction(session, {&*longest, 1}, "else");
-  if (!fits_one_transaction(plan))
-    return announce_several_transactions(too_much_for_one(plan), atomic);
-  if (!session.spans_partitions() && lies_in_several_partitions(session, plan))
-    say(kApartBelowFifthLevel + std::string(", so the import may not be atomic"));
+  if (!fits_one_transaction(plan)) announce_several_transactions(plan, atomic);
 }
 
 }  // namespace cairn::tools::transfer

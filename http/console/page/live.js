@@ -21,8 +21,6 @@ const [EVENTS_PER_SECOND_MAX, BYTES_PER_SECOND_MAX] = [2000, 8 << 20];
 /** Why the console polls, and for how many rounds before it tries to watch again.
  * @type {Map<string, [string, number]>} */
 const FALLBACKS = new Map([
-  ["cross_partition",
-    ["This cluster cannot watch several partitions until its upgrade is finished.", 30]],
   ["too_busy", ["These keys change too often to show each change.", 15]],
 ]);
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 
 namespace cairn::http::etcd::wire {
 
@@ -72,22 +72,14 @@ std::string encode_grpc_message(std::string_view text) {
     if (byte >= ' ' && byte <= '~' && c != '%')
       out += c;
     else
-      append_percent_escape(out, byte);
+      append_percent_encoded(out, {&c, 1});
   }
   return out;
 }
 
+/// gRPC wants a message with a broken escape to be shown as it has come.
 std::string decode_grpc_message(std::string_view text) {
-  std::string out;
-  while (!text.empty()) {
-    std::uint8_t byte = 0;
-    const bool is_escape =
-        text[0] == '%' && text.size() >= 3 &&
-        std::from_chars(text.data() + 1, text.data() + 3, byte, 16).ptr == text.data() + 3;
-    out += is_escape ? static_cast<char>(byte) : text[0];
-    text.remove_prefix(is_escape ? 3 : 1);
-  }
-  return out;
+  return percent_decode(text).value_or(std::string(text));
 }
 
 }  // namespace cairn::http::etcd::wire

@@ -4,6 +4,7 @@
 #include "http/etcd/wire/codec.h"
 #include "http/etcd/wire/json_number.h"
 #include "http/etcd/wire/scalars.h"
+#include "http/text/encodings.h"
 #include "http/text/json_reader.h"
 #include "http/text/json_text.h"
 
@@ -66,15 +67,9 @@ bool names_field(std::string_view given, std::string_view name) {
 }
 
 /// etcd skips the line breaks that base64(1) writes, and the spare bits of the last character.
-std::optional<std::string> decode_loose_base64(std::string text) {
+std::optional<std::string> decode_as_etcd_does(std::string text) {
   std::erase_if(text, [](char c) { return c == '\n' || c == '\r'; });
-  for (int padding = text.size() % 4 == 0 ? 2 : 0; padding > 0 && text.ends_with('='); --padding)
-    text.pop_back();
-  if (text.size() % 4 == 1 || text.ends_with('=')) return std::nullopt;
-  const std::size_t missing = (4 - text.size() % 4) % 4;
-  std::optional<std::string> bytes = decode_base64(std::move(text.append(missing, 'A')));
-  if (bytes) bytes->erase(bytes->size() - missing);
-  return bytes;
+  return decode_loose_base64(std::move(text));
 }
 
 class JsonDecoder {
@@ -170,7 +165,7 @@ class JsonDecoder {
     if (in_.at('['))
       in_.array(add_byte, SIZE_MAX);
     else
-      decoded = decode_loose_base64(in_.string());
+      decoded = decode_as_etcd_does(in_.string());
     if (!decoded) in_.complain("expected base64");
     return std::move(decoded).value_or(std::string());
   }

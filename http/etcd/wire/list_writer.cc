@@ -3,6 +3,7 @@
 
 #include <protozero/varint.hpp>
 
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 
 namespace cairn::http::etcd::wire {

@@ -1,5 +1,8 @@
 #include "kv/command/requests/audit_record.h"
 
+#include <kj/encoding.h>
+
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -17,17 +20,18 @@ void append_audit_number(std::string& out, std::uint64_t value) {
   out.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr);
 }
 
+/// Only what a JSON string or a terminal could not take is encoded, so that keys stay readable.
 void append_percent_encoded(std::string& out, std::string_view bytes) {
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::size_t plain_from = 0;
-  for (std::size_t at = 0; at < bytes.size(); ++at) {
-    const auto byte = static_cast<unsigned char>(bytes[at]);
-    if (byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\' && byte != '%') continue;
-    out.append(bytes.substr(plain_from, at - plain_from));
-    out.append({'%', kDigits[byte >> 4], kDigits[byte & 15]});
-    plain_from = at + 1;
+  const auto is_plain = [](char c) {
+    return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '%';
+  };
+  const char* const end = bytes.data() + bytes.size();
+  for (const char* next = bytes.data(); next != end;) {
+    const char* const odd = std::find_if_not(next, end, is_plain);
+    out.append(next, odd);
+    next = std::find_if(odd, end, is_plain);
+    if (odd != next) out += kj::encodeUriComponent(kj::arrayPtr(odd, next)).cStr();
   }
-  out.append(bytes.substr(plain_from));
 }
 
 }  // namespace

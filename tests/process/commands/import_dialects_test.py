@@ -16,6 +16,13 @@ class Reading(Transfer):
         return {change["key"]: change["new"] for change in changes}
 
 
+class Utf16(Reading):
+    def test_a_surrogate_pair_may_lie_across_two_reads(self):
+        value = "😀" * 10000 + "x" + "😀" * 10000
+        for encoding in ("utf-16-le", "utf-16-be"):
+            self.assertEqual(self.read(f"\ufeffA={value}".encode(encoding)), {"A": value})
+
+
 class EmptyNames(Reading):
     def test_a_prefix_makes_no_key_of_an_empty_cell(self):
         self.refused("key,value\n,1\n", "--prefix", "c5/", saying="line 2: a key cannot be empty")
@@ -193,6 +200,7 @@ class Tables(Reading):
                  ("", "", "")])
             with self.subTest(text=text.getvalue()):
                 self.assertEqual(self.read(text.getvalue().encode(encoding)), expected)
+        self.assertEqual(self.read("ｋｅｙ\u00a0,“value”\n“a”,1\u00a0\n"), {"“a”": "1\u00a0"})
         self.assertEqual(self.read("", self.saved("a\t1,5\n", "t.tsv")), {"a": "1,5"})
         self.assertEqual(self.read("", self.saved("a;1,5\nb;2\n")), {"a": "1,5", "b": "2"})
 

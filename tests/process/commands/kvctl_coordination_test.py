@@ -419,21 +419,5 @@ class Scans(unittest.TestCase):
             self.assertEqual(lenient.returncode, 0)
 
 
-class PartitionsBelowLevelFive(Verbs):
-    flags = ("--partitions", "4", "--feature-level", "4")
-
-    def test_undo_says_before_that_it_takes_several_steps(self):
-        self.kvctl("history", "10m")
-        keys = [f"m/{number}" for number in range(12)]
-        then = max(int(self.put(key, "old")) for key in keys)
-        self.kvctl("del", "--prefix", "m/")
-        self.kvctl("undo", "m/", "--to", str(then))
-        self.assertRegex(self.said, r"(?m)^this takes [2-4] transactions")
-        self.assertEqual(self.items("m/"), dict.fromkeys(keys, "old"))
-        self.assertEqual(self.kvctl("history", "off", "--output", "raw"), "off\n")
-        self.kvctl("undo", "m/", "--to", str(then), status=1)
-        self.assertIn("history is off", self.said)
-
-
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -40,31 +40,17 @@ class SeveralPartitions(Transfer):
         revisions = [item["mod_revision"] for item in self.items("u/").values()]
         self.assertEqual(revisions, revisions[:1] * 20)
 
-
-class PartitionsBelowLevelFive(Transfer):
-    flags = ("--partitions", "4", "--feature-level", "4")
-
-    def test_an_import_is_atomic_within_a_tag_and_says_if_it_is_not(self):
-        self.assertEqual(self.load(lines(numbered("{tag}/", 200)))["transactions"], 1)
-        spread = lines(numbered("spread/", 200))
-        self.refused(spread, "--atomic", saying="several partitions")
-        self.assertEqual(self.load(spread)["transactions"], 4)
-        self.assertIn("not atomic", self.said)
-        self.assertEqual(len(self.texts("spread/")), 200)
-
-    def test_an_export_is_one_moment_or_says_that_it_is_not(self):
-        def export_while_all_change(value):
-            proxy = Intercepting(self, "&revision=", lambda: self.load(lines(
-                numbered("moment/", 200, value))))
-            export = self.kvctl("export", "moment/", *proxy.flags)
-            return {json.loads(line)["value"] for line in export.splitlines()}
-
-        self.load(lines(numbered("moment/", 200, "1")))
-        self.assertEqual(export_while_all_change("2"), {"2"})
-        self.assertIn("from a separate snapshot", self.said)
+    def test_a_larger_undo_says_that_it_takes_several_steps(self):
         self.kvctl("history", "10m")
-        self.assertEqual(export_while_all_change("3"), {"2"})
-        self.assertNotIn("from a separate snapshot", self.said)
+        keys = numbered("m/", 600)
+        then = str(self.load(lines(keys))["revision"])
+        self.kvctl("del", "--prefix", "m/")
+        self.kvctl("undo", "m/", "--to", then)
+        self.assertRegex(self.said, r"(?m)^this takes 2 transactions")
+        self.assertEqual(len(self.texts("m/")), len(keys))
+        self.assertEqual(self.kvctl("history", "off", "--output", "raw"), "off\n")
+        self.kvctl("undo", "m/", "--to", then, status=1)
+        self.assertIn("history is off", self.said)
 
 
 class UndoUnderQuota(Transfer):
@@ -79,10 +65,6 @@ class UndoUnderQuota(Transfer):
         self.load(lines(numbered("q/new", 20)), "--within", "q/", "--prune")
         self.kvctl("undo", "q/", "--to", str(then))
         self.assertEqual(self.texts(""), dict(old))
-
-
-class UndoUnderQuotaBelowLevelFive(UndoUnderQuota):
-    flags = PartitionsBelowLevelFive.flags
 
 
 if __name__ == "__main__":

@@ -117,7 +117,8 @@ class Formats(Transfer):
             for line_end, encoding in (("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"),
                                        ("\r", "utf-16-be")):
                 with self.subTest(name=name, encoding=encoding):
-                    saved = text.replace("\n", line_end).encode(encoding)
+                    mark = "\ufeff" if encoding == "utf-16-be" else ""
+                    saved = (mark + text).replace("\n", line_end).encode(encoding)
                     self.kvctl("import", "--dry-run", given=saved)
                     self.assertIn(f"read 2 keys as {name}\n", self.said)
                     self.assert_reads(saved, expected)
@@ -168,6 +169,9 @@ class Formats(Transfer):
                 ("A=“x”\n", "line 1: the value begins with"),
                 ("A=1\nB=café\n".encode("latin-1"), "line 2: it is not UTF-8"),
                 ("A=1\nB=2".encode("utf-16")[:-1], "line 2: it is not UTF-8"),
+                ("A=1\nB=\ud83d\n".encode("utf-16", "surrogatepass"), "line 2: it is not UTF-8"),
+                ("A=1\n".encode("utf-16-le"), "UTF-16 without a byte order mark"),
+                ("größe=1\nB\u00a0=2\n", "(U+00A0), which is not ASCII"),
                 ('[{"name":"a","text":"true"}]', 'lack the fields "key" and "value"'),
                 ('{"header":{"raft_term":1},"kvs":[{"key":"YQ=="}]}', "--keys-only")):
             with self.subTest(saying=saying):

@@ -406,10 +406,10 @@ test("1,024 partitions and a million keys take few requests and elements", story
 
 test("the page polls and says so if the cluster cannot watch a prefix", story(async page => {
   await page.route(/v1\/watch/, route =>
-    route.fulfill({ status: 400, json: { code: "cross_partition", detail: "several" } }));
+    route.fulfill({ status: 403, json: { code: "forbidden", detail: "no right to watch" } }));
   await put("polled/key", "before");
   await open(page, "keys?key=polled/key");
-  await see(page, "until its upgrade is finished. The page polls instead.");
+  await see(page, /The watch failed\. .*The page polls instead\./);
   await valueIs(page, "before");
   await put("polled/key", "after");
   await valueIs(page, "after");

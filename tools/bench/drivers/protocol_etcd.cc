@@ -1,4 +1,4 @@
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "tools/bench/drivers/protocol.h"
 #include "tools/bench/drivers/txn_http.h"
 #include "tools/bench/workloads/survey.h"

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <cstddef>
 
-#include "http/text/json_text.h"
+#include "http/text/encodings.h"
 #include "tools/bench/workloads/values.h"
 #include "tools/lib/text/json_view.h"
 

@@ -32,11 +32,12 @@ std::optional<std::string> read_headers(const std::vector<std::string>& lines, H
   for (const std::string& given : lines) {
     const std::string line = plain_file_text(given);
     const std::size_t colon = std::min(line.find(':'), line.size());
-    const std::string name = plain_word(line.substr(0, colon));
+    const std::string name(unquoted(std::string_view(line).substr(0, colon)));
     const std::string value(
         without_blanks(std::string_view(line).substr(std::min(colon + 1, line.size()))));
     if (name.empty() || value.empty() || !std::ranges::all_of(name, may_be_in_header_name))
-      return "--header needs a name and a value in one argument, as in --header 'Name: value'";
+      return "--header needs a name and a value in one argument, as in --header 'Name: value'" +
+             typographic_in(name);
     if (line.size() > kHeaderBytesMax || !std::ranges::all_of(value, may_be_in_header_value))
       return "--header: the value of " + name + " must be one line of text, of at most 32KiB";
     if (iequals(name, "Content-Length") || iequals(name, "Transfer-Encoding"))

@@ -50,7 +50,9 @@ class YcsbReader {
       const std::string name = line.substr(0, line.find_first_of("=: \t"));
       std::string_view value = without_blanks(std::string_view(line).substr(name.size()));
       if (value.starts_with('=') || value.starts_with(':')) value.remove_prefix(1);
-      left_[plain_word(name)] = plain_word(value);
+      left_[std::string(unquoted(name))] = unquoted(value);
+      // A value may be a password, so only the name is looked at.
+      if (const auto look_alike = look_alike_in(name)) refuse(name, *look_alike);
     }
   }
 
@@ -87,9 +89,10 @@ class YcsbReader {
   }
 
   std::uint64_t take_count(const std::string& name, const char* fallback) {
-    const auto count = parse_number(take(name, fallback));
+    const std::string text = take(name, fallback);
+    const auto count = parse_number(text);
     if (count && *count <= INT64_MAX) return *count;
-    refuse(name, "it must be a whole number");
+    refuse(name, "it must be a whole number" + typographic_in(text));
     return 0;
   }
 

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <cstring>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 #include "tools/bench/workloads/generators.h"
 
 namespace cairn::tools::bench {

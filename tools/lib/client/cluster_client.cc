@@ -47,13 +47,6 @@ bool is_of_a_node(const HttpResponse& response) {
   return type.starts_with("application/json") || type.starts_with("application/octet-stream");
 }
 
-/// Released nodes state this reason only by a sentence, which nothing but this function may know.
-Problem::Reason reason_of_released_sentence(std::string_view detail) {
-  return detail.starts_with("the parameter ") && detail.ends_with("is not known here")
-             ? Problem::Reason::kUnknownParameter
-             : Problem::Reason::kNone;
-}
-
 }  // namespace
 
 Problem parse_problem(const HttpResponse& response) {
@@ -64,9 +57,6 @@ Problem parse_problem(const HttpResponse& response) {
   problem.committed = json_text(object, "committed");
   problem.retryable = json_text(object, "retryable") == "true";
   if (problem.code.empty()) problem.code = "http_" + std::to_string(response.status);
-  problem.reason = reason_of_released_sentence(problem.detail);
-  if (problem.reason == Problem::Reason::kUnknownParameter)
-    problem.detail += "; if the node runs an older release than this program, upgrade it";
   return problem;
 }
 

@@ -14,14 +14,10 @@ namespace cairn::tools {
 
 /// The fields of a problem answer (RFC 9457) that decide what happens next.
 struct Problem {
-  /// What the code alone does not tell apart.
-  enum class Reason { kNone, kUnknownParameter };
-
   std::string code;
   std::string detail;
   std::string committed;  // "yes" "no" "unknown" "partial"; empty: not a write, or not said
   bool retryable = false;
-  Reason reason = Reason::kNone;
 };
 
 /// Reads a problem body; any other body of an error answer gives its status as the code.

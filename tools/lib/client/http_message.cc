@@ -7,7 +7,7 @@
 #include <boost/beast/http/string_body.hpp>
 #include <stdexcept>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 #include "net/address.h"
 #include "tools/lib/text/units.h"
 
@@ -103,14 +103,12 @@ std::optional<std::string> parse_endpoints(std::string_view text,
 
 std::string percent_encode(std::string_view bytes) {
   std::string out;
-  out.reserve(bytes.size());
-  for (const char c : bytes) {
-    if (unreserved(c)) {
-      out += c;
-    } else {
-      http::append_percent_escape(out, static_cast<unsigned char>(c));
-    }
+  for (std::size_t slash = 0; (slash = bytes.find('/')) != bytes.npos;
+       bytes.remove_prefix(slash + 1)) {
+    http::append_percent_encoded(out, bytes.substr(0, slash));
+    out += '/';
   }
+  http::append_percent_encoded(out, bytes);
   return out;
 }
 

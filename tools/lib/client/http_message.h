@@ -48,7 +48,7 @@ struct Endpoint {
 [[nodiscard]] std::optional<std::string> parse_endpoints(std::string_view text,
                                                          std::vector<Endpoint>& endpoints);
 
-/// Everything but unreserved characters and '/', so that any bytes can be a key in a path or query.
+/// Lets any bytes be a key in a path or query. Slashes stay, since some proxies refuse %2F.
 [[nodiscard]] std::string percent_encode(std::string_view bytes);
 
 struct HttpRequest {

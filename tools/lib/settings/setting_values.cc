@@ -96,27 +96,13 @@ bool names_variable(const std::string& path) {
 
 std::optional<std::string> settle_value(const Setting& setting, std::string& value) {
   using Kind = Setting::Kind;
-  switch (setting.kind) {
-    case Kind::kText:
-    case Kind::kPaths:
-      return std::nullopt;
-    case Kind::kPath:
-      return settle_path(value);
-    case Kind::kWord:
-      value = plain_word(value);
-      return std::nullopt;
-    case Kind::kList:
-      value = with_commas(plain_words(value));
-      return std::nullopt;
-    case Kind::kSwitch:
-      value = plain_word(value);
-      return settle_switch(value);
-    case Kind::kNumber:
-    case Kind::kBytes:
-    case Kind::kDuration:
-      break;
-  }
-  value = plain_word(value);
+  if (setting.kind == Kind::kText || setting.kind == Kind::kPaths) return std::nullopt;
+  if (setting.kind == Kind::kPath) return settle_path(value);
+  if (auto look_alike = look_alike_in(value)) return look_alike;
+  value =
+      setting.kind == Kind::kList ? with_commas(plain_words(value)) : std::string(unquoted(value));
+  if (setting.kind == Kind::kWord || setting.kind == Kind::kList) return std::nullopt;
+  if (setting.kind == Kind::kSwitch) return settle_switch(value);
   if (const auto count = parse_suffixed(value); count && setting.is_scaled)
     value = std::to_string(*count);
   return wrong_amount(setting, value);

@@ -91,13 +91,12 @@ std::string Settings::names_near(std::string_view name, std::string_view before)
 
 std::optional<std::string> Settings::unexpected() const {
   if (positional_.empty()) return std::nullopt;
-  // "-http" as other programs have it, and the long dash that word processors make of "--".
-  const std::string plain = plain_word(positional_.front());
-  const auto name = plain.find_first_not_of('-');
-  std::string advice;
-  if (name != 0 && name != std::string::npos) advice = names_near(plain.substr(name), "--");
-  return "unexpected argument \"" + positional_.front() + '"' +
-         (advice.empty() ? "; see --help" : advice);
+  // Other programs have "-http", and word processors make a long dash of "--".
+  const std::string& word = positional_.front();
+  const auto name = word.find_first_not_of('-');
+  std::string advice = look_alike_in(word) ? typographic_in(word) : "";
+  if (name != 0 && name != std::string::npos) advice += names_near(word.substr(name), "--");
+  return "unexpected argument \"" + word + '"' + (advice.empty() ? "; see --help" : advice);
 }
 
 std::size_t Settings::words_of_flag(std::string_view word) const {

@@ -23,10 +23,10 @@ constexpr const char* kTokenCredential = "cairn-token";
 /// A line break inside a token would end the field that carries it.
 std::optional<std::string> take_token(std::string_view written, const std::string& origin,
                                       std::string& token) {
-  const std::string text = plain_word(written);
+  const std::string_view text = unquoted(written);
   if (text.empty()) return origin + ": the token is empty";
   if (!std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f; }))
-    return origin + ": this is no token, which is one word of ASCII";
+    return origin + ": this is no token, which is one word of ASCII" + typographic_in(text);
   token = text;
   return std::nullopt;
 }

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstdio>
 #include <optional>
+#include <sstream>
 #include <string_view>
 
 #include "tools/lib/text/plain_text.h"
@@ -127,20 +127,10 @@ TomlFile read_toml(const std::string& path) {
 }
 
 std::string toml_quoted(const std::string& text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '"' || c == '\\') {
-      out += {'\\', c};
-    } else if (byte < 0x20 || byte == 0x7f) {
-      std::array<char, 8> escaped{};
-      std::snprintf(escaped.data(), escaped.size(), "\\u%04X", byte);
-      out += escaped.data();
-    } else {
-      out += c;
-    }
-  }
-  return out + '"';
+  const toml::value<std::string> value(text);
+  std::ostringstream out;
+  out << toml::toml_formatter(value, toml::format_flags::allow_unicode_strings);
+  return out.str();
 }
 
 }  // namespace cairn::tools

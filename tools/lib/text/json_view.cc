@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdio>
 
+#include "http/text/encodings.h"
 #include "http/text/json_text.h"
 #include "tools/lib/text/units.h"
 

@@ -1,6 +1,7 @@
 // What people type, paste and save, brought into the one form that the parsers read.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,13 +10,15 @@
 
 namespace cairn::tools {
 
-/// For an error in a line: "; it has “ in place of \"", if a character there only looks like the
-/// one that was meant; what to do about one that is no UTF-8; else nothing.
+/// Names the first character that is invisible or only looks like ASCII, such as a curly quote.
+[[nodiscard]] std::optional<std::string> look_alike_in(std::string_view text);
+
+/// For the end of an error in a line: its look-alike, or what to do if it is no UTF-8, or nothing.
 [[nodiscard]] std::string typographic_in(std::string_view line);
 
-/// A number, name or address without what copying adds: blanks of any kind around it, a pair of
-/// quotes, full-width or typographic forms of ASCII characters.
-[[nodiscard]] std::string plain_word(std::string_view text);
+/// Returns a column's title as it is compared: without the blanks and quotes of any kind that
+/// spreadsheets put around it, and in letters of the usual width. Data are never changed so.
+[[nodiscard]] std::string plain_title(std::string_view text);
 
 /// The words of a list with commas between them. Empty ones, as behind a last comma, do not count.
 [[nodiscard]] std::vector<std::string> plain_words(std::string_view text);

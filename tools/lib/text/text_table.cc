@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "http/text/hex.h"
+#include "http/text/encodings.h"
 
 namespace cairn::tools {
 namespace {
@@ -40,9 +40,7 @@ constexpr auto kHiddenInValues = std::to_array<CodePoints>({{0x61c, 0x61c},
 
 bool is_hidden(std::string_view character, Hidden hidden) {
   if (character.size() < 2 || hidden == Hidden::kNone) return false;
-  char32_t code = static_cast<unsigned char>(character[0]) & (0x7fu >> character.size());
-  for (const char c : character.substr(1))
-    code = code << 6 | (static_cast<unsigned char>(c) & 0x3fu);
+  const char32_t code = http::first_code_point(character);
   const auto has_it = [code](CodePoints range) {
     return code >= range.first && code <= range.last;
   };

@@ -4,12 +4,11 @@ import asyncio
 import importlib
 import json
 import re
-import warnings
 from collections.abc import Sequence
 from typing import Any
 
 from ._cluster import Cluster, Request
-from ._errors import CairnError, ForbiddenError, UnavailableError
+from ._errors import ForbiddenError, UnavailableError
 from ._listing import AsyncListing
 from ._threads import in_thread
 from ._types import Data, Item
@@ -18,7 +17,6 @@ from ._wire import to_bytes
 _ATTEMPTS = 5
 _COLUMNS_MAX = 1000
 _DEPTH_MAX = 16
-_TAG = re.compile(rb"[^{]*\{[^}]+\}")
 
 
 async def to_arrow(cluster: Cluster, prefix: Data, columns: Sequence[str] | None,
@@ -30,28 +28,8 @@ async def to_arrow(cluster: Cluster, prefix: Data, columns: Sequence[str] | None
         pa = await asyncio.wrap_future(in_thread(importlib.import_module, "pyarrow"))
     except ImportError as error:
         raise ImportError("to_arrow() needs pyarrow: pip install pyarrow") from error
-    items, revision = await _one_moment(cluster, to_bytes(prefix), revision, allow_partial)
+    items, revision = await _whole_list(cluster, to_bytes(prefix), revision, allow_partial)
     return await asyncio.wrap_future(in_thread(_table, pa, items, columns, revision))
-
-
-async def _feature_level(cluster: Cluster) -> int:
-    return int((await cluster.ask(Request("GET", "/v1/node"))).get("feature_level", 1))
-
-
-async def _one_moment(cluster: Cluster, prefix: bytes, revision: int | None,
-                      allow_partial: bool) -> tuple[list[Item], int]:
-    """Below feature level 5, a list over several partitions is one moment only at a revision."""
-    if revision is None and not _TAG.match(prefix) and await _feature_level(cluster) < 5:
-        if len((await cluster.ask(Request("GET", "/v1/cluster")))["partitions"]) > 1:
-            first = await cluster.ask(Request("GET", "/v1/kv", {"prefix": prefix, "limit": 1}))
-            try:
-                return await _whole_list(cluster, prefix, first["revision"], allow_partial)
-            except CairnError as error:
-                if error.code not in ("compacted", "upgrade_pending"):
-                    raise
-            warnings.warn("below feature level 5, each partition is read from a separate snapshot: "
-                          "finish the upgrade, or turn on history", RuntimeWarning)
-    return await _whole_list(cluster, prefix, revision, allow_partial)
 
 
 async def _whole_list(cluster: Cluster, prefix: bytes, revision: int | None,
