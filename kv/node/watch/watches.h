@@ -117,6 +117,7 @@ class Watches final : private PollHost {
     bool probing = false;
     PreviousRanges previous;
     std::vector<KeyRange> unannounced;  // newly watched ranges not yet sent to the other replicas
+    raft::Index commit_asked = 0;       // the last entry whose commit was asked for
 
     [[nodiscard]] bool has_parked() const { return !parked.empty() || !awaiting_progress.empty(); }
   };

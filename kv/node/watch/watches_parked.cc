@@ -42,6 +42,13 @@ void ask_for_commit(const Watches::Needs& needs, raft::GroupId group, raft::Inde
   });
 }
 
+/// Returns the last entry of a follower that does not know it to be committed, and otherwise 0.
+raft::Index uncommitted_entry(const Replica* replica) {
+  if (replica == nullptr || replica->leads()) return 0;
+  const raft::Index last = replica->core().last_index();
+  return replica->core().commit() < last ? last : 0;
+}
+
 /// Returns the polls that are far past their deadline. These are stuck on the apply thread or the
 /// read executor, because every other wait has a timeout of its own.
 std::vector<PollPtr> overdue_polls(const std::map<std::uint64_t, PollPtr>& polls,
@@ -76,6 +83,10 @@ void Watches::park(const PollPtr& poll) {
     if (Replica* const replica = needs_.replicas.find(poll->filter.group))
       replica->apply_promptly();
   }
+  // lull() has not asked if the entry was written while no poll waited.
+  const raft::Index entry = uncommitted_entry(needs_.replicas.find(poll->filter.group));
+  if (entry != 0 && std::exchange(partition.commit_asked, entry) != entry)
+    ask_for_commit(needs_, poll->filter.group, entry, kFirstCommitWait);
   poll->confirmed = false;
   poll->troubled_since.reset();
   set_alarm();
@@ -158,11 +169,12 @@ void Watches::await_lull(Micros delay) {
 /// end of this turn of the loop.
 void Watches::lull() {
   if (!postponed_.empty()) needs_.from_any_thread([this] { offer_postponed(); })();
-  for (const auto& [group, partition] : partitions_) {
-    const Replica* const replica = partition.has_parked() ? needs_.replicas.find(group) : nullptr;
-    if (replica != nullptr && !replica->leads() &&
-        replica->core().commit() < replica->core().last_index())
-      ask_for_commit(needs_, group, replica->core().last_index(), kFirstCommitWait);
+  for (auto& [group, partition] : partitions_) {
+    const raft::Index entry =
+        partition.has_parked() ? uncommitted_entry(needs_.replicas.find(group)) : 0;
+    if (entry == 0) continue;
+    partition.commit_asked = entry;
+    ask_for_commit(needs_, group, entry, kFirstCommitWait);
   }
 }
 
