@@ -12,8 +12,9 @@
 
 namespace cairn::embedded {
 
-/// Of LevelDB and RocksDB. It is what Cairn takes by default.
+/// Of LevelDB, RocksDB and SQLite. It is what Cairn takes by default.
 inline constexpr std::size_t kCacheBytes = 64u << 20;
+inline constexpr int kFilterBitsPerKey = 10;
 
 /// When a write is synced.
 enum class Sync : std::uint8_t { kBeforeItReturns, kLater };

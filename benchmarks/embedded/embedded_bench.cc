@@ -1,6 +1,7 @@
-// One embedded Cairn node beside LevelDB, RocksDB and LMDB. benchmarks/README.md describes the
-// rows.
+// One embedded Cairn node beside LevelDB, RocksDB, LMDB and SQLite. benchmarks/README.md
+// describes the rows.
 #include <algorithm>
+#include <array>
 #include <fstream>
 #include <iostream>
 #include <sstream>
@@ -8,6 +9,7 @@
 
 #include "benchmarks/embedded/arguments.h"
 #include "benchmarks/embedded/report.h"
+#include "benchmarks/embedded/transactions.h"
 
 namespace cairn::embedded {
 namespace {
@@ -20,7 +22,8 @@ Measures below TMPDIR, which should be on a real disk, and prints a table. It ta
                    adapter (Cairn behind leveldb::DB) and adapter-follower (the same at a follower
                    of three, whose data do not outlast it: for batches, gets and puts only)
   --baseline NAME  the store that the ratios refer to, which always takes part (leveldb)
-  --sections LIST  of footprint,mixes,batches,gets,scans,sizes,puts (all)
+  --sections LIST  of footprint,mixes,batches,gets,scans,sizes,puts (all). Or transactions alone,
+                   whose stores are sqlite,cairn,rocksdb, with the first as the baseline
   --rows LIST      only these rows of the sections, by their ids in the JSON (all)
   --keys N         how many values (200000)
   --value-bytes N  the size of each (250)
@@ -35,6 +38,17 @@ std::vector<Entrant> default_stores() {
 #endif
 #ifdef CAIRN_WITH_LMDB
   all.push_back({"lmdb", open_lmdb});
+#endif
+  return all;
+}
+
+std::vector<Entrant> stores_with_transactions() {
+  std::vector<Entrant> all{{.name = "cairn", .connect = connect_cairn}};
+#ifdef CAIRN_WITH_SQLITE
+  all.insert(all.begin(), {.name = "sqlite", .connect = connect_sqlite});
+#endif
+#ifdef CAIRN_WITH_ROCKSDB
+  all.push_back({.name = "rocksdb", .connect = connect_rocksdb});
 #endif
   return all;
 }
@@ -66,8 +80,7 @@ std::set<std::string> names_in(const std::string& list, const std::set<std::stri
   return names;
 }
 
-std::vector<Entrant> stores_in(const std::string& list) {
-  std::vector<Entrant> stores = known_stores();
+std::vector<Entrant> stores_in(const std::string& list, std::vector<Entrant> stores) {
   std::set<std::string> known;
   for (const Entrant& store : stores) known.insert(store.name);
   const std::set<std::string> wanted = names_in(list, known);
@@ -76,7 +89,10 @@ std::vector<Entrant> stores_in(const std::string& list) {
 }
 
 void run(const std::vector<std::string>& arguments) {
-  Plan plan{.stores = default_stores()};
+  const std::array<std::string, 2> asked{"--sections", "transactions"};
+  const bool transacts = !std::ranges::search(arguments, asked).empty();
+  const std::vector<Entrant> known = transacts ? stores_with_transactions() : known_stores();
+  Plan plan{.stores = transacts ? known : default_stores()};
   Entrant baseline = plan.stores.front();
   std::ofstream json;
   for (std::size_t i = 0; i < arguments.size(); i += 2) {
@@ -87,11 +103,11 @@ void run(const std::vector<std::string>& arguments) {
       json.open(value);
       if (!json) throw std::runtime_error("cannot create " + value);
     } else if (option == "--stores") {
-      plan.stores = stores_in(value);
+      plan.stores = stores_in(value, known);
     } else if (option == "--baseline") {
-      baseline = stores_in(value).front();
+      baseline = stores_in(value, known).front();
     } else if (option == "--sections") {
-      plan.sections = names_in(value, Plan().sections);
+      plan.sections = names_in(value, transacts ? Names{"transactions"} : Plan().sections);
     } else if (option == "--rows") {
       plan.rows = names_in(value);
     } else if (option == "--keys") {
@@ -108,7 +124,7 @@ void run(const std::vector<std::string>& arguments) {
   }
   std::erase_if(plan.stores, [&](const Entrant& store) { return store.name == baseline.name; });
   plan.stores.insert(plan.stores.begin(), baseline);
-  const std::vector<Row> rows = measure(plan);
+  const std::vector<Row> rows = transacts ? measure_transactions(plan) : measure(plan);
   write_table(std::cout, plan, rows);
   for (const std::string& id : plan.rows)
     if (std::ranges::count(rows, id, &Row::id) == 0)

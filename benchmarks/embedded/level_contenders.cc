@@ -21,8 +21,6 @@
 namespace cairn::embedded {
 namespace {
 
-constexpr int kFilterBitsPerKey = 10;
-
 template <class Status>
 void require_ok(const Status& status) {
   if (!status.ok()) throw std::runtime_error(status.ToString());

@@ -10,12 +10,14 @@
 #include <vector>
 
 #include "benchmarks/embedded/contender.h"
+#include "benchmarks/embedded/session.h"
 
 namespace cairn::embedded {
 
 struct Entrant {
   std::string name;
   ContenderPtr (*open)(const std::string& directory, Sync sync) = nullptr;
+  Connect (*connect)(const std::string& directory, Sync sync) = nullptr;  // for transactions
 };
 
 using Names = std::set<std::string>;

@@ -20,7 +20,7 @@ packages_of() {
     foreign | slow-foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
     lint | lint-all)
       echo git "${tidy[@]}" flake8 mypy shellcheck
-      echo libbenchmark-dev liblmdb-dev nodejs default-jdk-headless golang-go
+      echo libbenchmark-dev liblmdb-dev libsqlite3-dev nodejs default-jdk-headless golang-go
       have npm || echo npm
       ;;
     asan-quick | asan-build | fuzz) echo ninja-build clang libclang-rt-14-dev ;;
