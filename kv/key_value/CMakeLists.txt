@@ -15,6 +15,8 @@ cairn_library(kv_key_value
   stoppable_calls.cc
   transact.cc
   transaction_commit.cc
+  transaction_retry.cc
+  transaction_snapshot.cc
   wait_for_replicas.cc
   watch.cc)
 target_link_libraries(cairn_kv_key_value PUBLIC cairn::kv_command Threads::Threads)

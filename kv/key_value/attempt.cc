@@ -86,7 +86,11 @@ Attempt::Lookup<std::optional<Item>> Attempt::get(std::string_view key) const {
   const auto known = items_.find(key);
   const bool replaced = written != writes_.end() && written->second.kind != TxnOp::Kind::kAdd &&
                         !written->second.keep_ttl;
-  if (!replaced && known == items_.end()) return std::vector{TxnOp::get(std::string(key))};
+  if (!replaced && known == items_.end()) {
+    std::vector<TxnOp> reads(1);
+    reads.front().key = key;
+    return reads;
+  }
   if (written == writes_.end()) return known->second;
   auto item = item_after(written->second, replaced ? std::nullopt : known->second);
   if (!item) return item.error();
@@ -145,8 +149,11 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
   return items;
 }
 
-void Attempt::learn(const std::vector<TxnOp>& reads, std::vector<TxnOpResult> results) {
-  for (std::size_t i = 0; i < reads.size(); ++i) learn_one(reads[i], std::move(results[i]));
+void Attempt::learn(std::vector<TxnOp> reads, std::vector<TxnOpResult> results) {
+  for (std::size_t i = 0; i < reads.size(); ++i) {
+    learn_one(reads[i], std::move(results[i]));
+    reads_.push_back(std::move(reads[i]));
+  }
 }
 
 bool Attempt::has_seen(std::vector<TxnOpResult> results) const {
@@ -157,14 +164,14 @@ bool Attempt::has_seen(std::vector<TxnOpResult> results) const {
   });
 }
 
-void Attempt::learn_one(const TxnOp& read, TxnOpResult result) {
-  reads_.push_back(read);
+void Attempt::learn_one(const TxnOp& read, TxnOpResult&& result) {
   if (read.kind == TxnOp::Kind::kGet) {
     guards_.push_back(Compare::revision_is(read.key, result.item ? result.item->mod_revision : 0));
     items_.emplace(read.key, std::move(result.item));
     return;
   }
   guard_listing(read, result, guards_);
+  listed_ += result.items.size();
   for (const Item& item : result.items) items_.emplace(item.key, item);
   const KeyRange range = range_of(read);
   listings_[{range.start, range.end, read.limit}] = {std::move(result.items), result.more};
@@ -199,13 +206,15 @@ bool Attempt::guards_can_recover() const {
   });
 }
 
-std::size_t Attempt::listed() const {
-  std::size_t items = 0;
-  for (const auto& [range, listing] : listings_) items += listing.items.size();
-  return items;
-}
-
-std::string Attempt::updated_key() const {
+std::string Attempt::contested_name() const {
+  for (const TxnOp& read : reads_) {
+    if (read.kind != TxnOp::Kind::kList) continue;
+    const KeyRange range = range_of(read);
+    for (auto at = writes_.lower_bound(range.start);
+         at != writes_.end() && range.contains(at->first); ++at)
+      if (at->second.kind == TxnOp::Kind::kRemove && items_.contains(at->first))
+        return range.start + '*';
+  }
   for (const auto& [key, operation] : writes_)
     if (items_.contains(key)) return key;
   return {};

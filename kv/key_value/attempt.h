@@ -31,7 +31,7 @@ class Attempt {
                                                const KeyBounds& bounds) const;
   /// Records the results of reads, and adds guards for them. They must have seen the same state as
   /// the earlier reads.
-  void learn(const std::vector<TxnOp>& reads, std::vector<TxnOpResult> results);
+  void learn(std::vector<TxnOp> reads, std::vector<TxnOpResult> results);
   /// Returns all reads that were passed to learn(), in order.
   [[nodiscard]] const std::vector<TxnOp>& reads() const { return reads_; }
   /// Says whether `results`, from repeating reads(), hold the same items as the first time.
@@ -47,11 +47,13 @@ class Attempt {
   /// Says whether the guards can fail and later hold again, as when a key is created and removed.
   [[nodiscard]] bool guards_can_recover() const;
   [[nodiscard]] std::vector<TxnOp> writes() const;
-  /// Returns the first key that the attempt both reads and writes, or "". Two concurrent attempts
-  /// with the same such key cannot both commit.
-  [[nodiscard]] std::string updated_key() const;
+  [[nodiscard]] bool has_writes() const { return !writes_.empty(); }
+  /// Names what two concurrent attempts cannot both change, or returns "". That is the first key
+  /// that the attempt both reads and writes. If it removes a listed key, it is that list's start,
+  /// because the head of a queue is another key each time.
+  [[nodiscard]] std::string contested_name() const;
   /// Returns how many items the lists of this attempt have read.
-  [[nodiscard]] std::size_t listed() const;
+  [[nodiscard]] std::size_t listed() const { return listed_; }
 
  private:
   struct Listing {
@@ -59,12 +61,13 @@ class Attempt {
     bool more = false;
   };
 
-  void learn_one(const TxnOp& read, TxnOpResult result);
+  void learn_one(const TxnOp& read, TxnOpResult&& result);
 
   std::vector<TxnOp> reads_;
   std::map<std::string, std::optional<Item>, std::less<>> items_;
   // The results of list reads, by the range's start and end and the limit.
   std::map<std::tuple<std::string, std::string, std::uint32_t>, Listing> listings_;
+  std::size_t listed_ = 0;
   std::vector<Compare> guards_;
   std::map<std::string, TxnOp, std::less<>> writes_;
 };

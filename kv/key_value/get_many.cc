@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cairn/kv/key_value.h"
+#include "kv/key_value/direct_snapshot.h"
 #include "kv/key_value/pinned_reads.h"
 #include "kv/key_value/waiting.h"
 
@@ -16,6 +17,13 @@ namespace {
 constexpr std::size_t kPastKeysMax = 1024;
 
 using FoundItems = std::vector<std::optional<Item>>;
+
+std::vector<TxnOp> gets_of(const std::vector<std::string>& keys) {
+  std::vector<TxnOp> gets;
+  gets.reserve(keys.size());
+  for (const std::string& key : keys) gets.push_back(TxnOp::get(key));
+  return gets;
+}
 
 FoundItems items_of(std::vector<TxnOpResult>& gets) {
   FoundItems items;
@@ -28,6 +36,9 @@ FoundItems items_of(std::vector<TxnOpResult>& gets) {
 
 Result<FoundItems> KeyValue::get_many(const std::vector<std::string>& keys,
                                       ReadOptions options) const {
+  if (!keys.empty() && options.revision == 0 && !options.fence && !options.timeout.over())
+    if (const auto snapshot = driver_->try_snapshot())
+      if (auto gets = snapshot->read(gets_of(keys))) return items_of(*gets);
   return calls::wait_for<FoundItems>(*driver_, [&](Callback<FoundItems>&& done) {
     calls::inner_of(*this).async_get_many(keys, std::move(options), std::move(done));
   });
@@ -35,9 +46,7 @@ Result<FoundItems> KeyValue::get_many(const std::vector<std::string>& keys,
 
 void KeyValue::async_get_many(const std::vector<std::string>& keys, ReadOptions options,
                               Callback<FoundItems> done) const {
-  std::vector<TxnOp> gets;
-  gets.reserve(keys.size());
-  for (const std::string& key : keys) gets.push_back(TxnOp::get(key));
+  std::vector<TxnOp> gets = gets_of(keys);
   auto answer = [done = calls::or_dropped(std::move(done))](Result<std::vector<TxnOpResult>> got) {
     if (!got) return done(calls::as_read_error(std::move(got).error()));
     done(items_of(*got));

@@ -11,8 +11,6 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kListedTogetherMax = 5000;
-
 Compare always_true(const std::string& key) {
   return {.key = key, .relation = Compare::Relation::kGreaterOrEqual};
 }
@@ -41,7 +39,7 @@ void Transaction::Run::conclude(Callback<Verdict> done) {
   if (!failure_ && !aborted_) txn.then = attempt_.writes();
   if (!failure_ && !aborted_ && keyed()) txn.result = result_;
   if (has_effect(txn)) {
-    if (others_are_first()) return retry(std::move(done));
+    if (outdated_ || others_are_first()) return retry(std::move(done));
     txn.conditions = attempt_.guards();
     txn.fence = options_.fence;
     const bool begins_at_home =

@@ -1,8 +1,11 @@
-// Optimistic transactions built on Txn requests. The function always sees one consistent state: a
-// read is a Txn whose conditions check the reads before it, or else is made at a pinned revision.
-// The commit is a Txn whose conditions check all reads. A run pins a revision once it has made many
-// reads, or from its start if writers have kept it from reading. A function that writes leaves
-// its pin when it meets a newer key, since it could not commit. Runs that update one key queue up.
+// Optimistic transactions built on Txn requests. The function always sees one consistent state. A
+// blocking run reads a direct snapshot if its driver has one. Any other read is a Txn whose
+// conditions check the reads before it, or else is made at a pinned revision. The commit is a Txn
+// whose conditions check all reads.
+//
+// A run pins a revision once it has made many reads, or from its start if writers have twice kept
+// it from reading. A function that writes leaves its pin or snapshot when it meets a newer key,
+// since it could not commit. Runs that update one key, or take from one list, queue up.
 #pragma once
 
 #include <algorithm>
@@ -23,6 +26,7 @@
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/attempt.h"
+#include "kv/key_value/direct_snapshot.h"
 #include "kv/key_value/pinned_reads.h"
 #include "kv/key_value/retry_turns.h"
 #include "kv/key_value/waiting.h"
@@ -71,6 +75,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     blocking_ = true;
     for (;;) {
       call(function);
+      end_snapshot();
       auto verdict = calls::wait_for<Verdict>(
           driver_, [&](Callback<Verdict>&& done) { conclude(std::move(done)); });
       if (!verdict || *verdict) finish();
@@ -98,7 +103,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       if (!found) fail(found.error());
       if (found->index() == 0) return std::get<0>(std::move(*found));
       wanted_ = std::get<1>(std::move(*found));
-      if (!blocking_) continue;
+      if (attempt_.guards().empty()) first_key_ = wanted_.front().key;
+      if (take_read_ahead() || !blocking_ || read_directly()) continue;
       const Result<void> waited =
           calls::wait_for<void>(driver_, [&](const Callback<void>& done) { fetch(done); });
       if (!waited) fail(waited.error());
@@ -133,6 +139,9 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   static constexpr calls::Micros kConflictPauseFirst = std::chrono::milliseconds{1};
   static constexpr calls::Micros kConflictPauseMax = std::chrono::milliseconds{100};
   static constexpr calls::Micros kTurnWaitMax = std::chrono::seconds{1};
+  /// How long a call that was passed lets newcomers go on. It is many times a thread's wake-up.
+  static constexpr calls::Micros kPassedWait = std::chrono::milliseconds{2};
+  static constexpr std::size_t kListedTogetherMax = 5000;
   /// Checking all earlier reads with each new one costs the square of their number. So a run tries
   /// to pin a revision at this many round trips, and at each double of it while it has no pin. A
   /// shorter run does without, because a pin may cost each idle partition a log entry.
@@ -201,7 +210,6 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// Sends the reads in `wanted_`. A failure or conflict is stored in this Run, not passed to
   /// `done`.
   void fetch(const Callback<void>& done) {
-    if (attempt_.guards().empty()) first_key_ = wanted_.front().key;
     ++fetches_;
     if (pin_.revision != 0) return fetch_pinned(done);
     if (fetches_ < next_pin_at_) return fetch_present(done);
@@ -221,16 +229,17 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
          });
   }
 
-  void fetched(const std::vector<TxnOp>& reads, Result<TxnResult> result) {
+  void fetched(std::vector<TxnOp> reads, Result<TxnResult> result) {
     if (!result) {
       failure_ = calls::as_read_error(result.error());
     } else if (!result->succeeded) {
       conflict_ = true;
+      refused_reads_ = std::move(reads);
     } else if (result->results.size() != reads.size()) {
       failure_ = Error(Errc::kInternal, "a read was answered without its result");
     } else {
       moment_ = result->revision;
-      attempt_.learn(reads, std::move(result->results));
+      attempt_.learn(std::move(reads), std::move(result->results));
     }
   }
 
@@ -299,66 +308,18 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   [[nodiscard]] Error last_word(Error error) const;
   [[nodiscard]] Error out_of_time(Errc code, const std::string& how) const;
 
-  void retry(Callback<Verdict> done) {
-    const calls::Micros pause =
-        calls::backoff(driver_, conflicts_, kConflictPauseFirst, kConflictPauseMax);
-    if (++conflicts_ >= options_.attempts_max) {
-      return done(
-          last_word(Error(Errc::kTxnConflict, "other writes were in the way of " +
-                                                  std::to_string(conflicts_) + " attempts")));
-    }
-    if (driver_.now() + pause >= last_retry_)
-      return done(last_word(out_of_time(Errc::kTxnConflict, "leaves no time for another attempt")));
-    attempt_began_ = driver_.now();
-    ++attempts_begun_;
-    const std::string updated = std::exchange(attempt_, {}).updated_key();
-    conflict_ = false;
-    fetches_ = unpins_ = 0;
-    next_pin_at_ = kFetchesBeforePin;
-    unpin();
-    const bool began_pinned = std::exchange(began_pinned_, false);
-    if (may_pin_ && !began_pinned) return begin_pinned(std::move(done));
-    if (turns_ && !queued_ && !updated.empty()) return await_earlier_runs(updated, std::move(done));
-    after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
-  }
+  // These are in transaction_snapshot.cc.
+  [[nodiscard]] bool read_directly();
+  [[nodiscard]] std::optional<Results> read_newer_snapshot(Results old);
+  void end_snapshot();
 
-  /// Pins a revision for the next attempt. This gets only half of the remaining time, because a
-  /// partition that the function does not need may have no leader.
-  void begin_pinned(Callback<Verdict> done) {
-    pin_within(2, [self = shared_from_this(), done = std::move(done)](const Result<void>& pinned) {
-      if (!pinned && pinned.error().code == Errc::kCancelled)
-        return done(self->last_word(pinned.error()));
-      self->may_pin_ = self->began_pinned_ = pinned.has_value();
-      self->moment_ = self->pin_.revision;
-      done(Verdict());
-    });
-  }
-
-  /// Says whether this call must queue behind earlier transactions on its key, which could
-  /// otherwise starve.
-  [[nodiscard]] bool others_are_first() const {
-    return turns_ && !queued_ && conflicts_ + 1 < options_.attempts_max &&
-           driver_.now() + kConflictPauseMax < last_retry_ &&
-           turns_->has_queue(attempt_.updated_key());
-  }
-
-  /// Waits for the front of the key's queue. A call waits once, and stays at the front until it
-  /// ends. If the wait times out, the call that was at the front all that time is evicted.
-  void await_earlier_runs(const std::string& key, Callback<Verdict> done) {
-    const RetryTurns::Place first = turns_->join(key, queued_.emplace(Queued{key}).place);
-    auto go_on = [self = shared_from_this(), key, first,
-                  done = std::move(done)](const Result<void>& waited) {
-      const bool is_next = !waited && waited.error().code == Errc::kCancelled;
-      if (self->options_.stop.stop_requested()) return done(self->last_word(calls::cancelled()));
-      if (!waited && !is_next) return done(self->last_word(waited.error()));
-      if (!is_next) self->turns_->leave(key, first);
-      done(Verdict());
-    };
-    kv_.async_sleep(std::min(kTurnWaitMax, (last_retry_ - driver_.now()) / 2),
-                    kv_.cancellable<void>(
-                        options_.stop, Committed::kNo,
-                        kv_.cancellable<void>(queued_->place.get_token(), Committed::kNo, go_on)));
-  }
+  // These are in transaction_retry.cc.
+  void retry(Callback<Verdict> done);
+  void read_ahead(std::vector<TxnOp> reads, Callback<Verdict> done);
+  [[nodiscard]] bool take_read_ahead();
+  void begin_pinned(Callback<Verdict> done);
+  [[nodiscard]] bool others_are_first();
+  void await_turn(const RetryTurns::Place& first, Callback<Verdict> done);
 
   void finish() {
     unpin();
@@ -366,8 +327,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   }
 
   void leave_queue() {
-    if (queued_)
-      turns_->leave(queued_->key, std::exchange(queued_->place, Place(std::nostopstate)));
+    if (const auto place = std::exchange(place_, std::nullopt)) turns_->leave(queue_name_, *place);
   }
 
   void after(calls::Micros pause, Callback<Verdict> done,
@@ -405,18 +365,21 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   std::string result_;
   Revision moment_ = 0;
   calls::Pin pin_;             // the revision that this run reads at; 0 reads the latest state
-  std::uint32_t fetches_ = 0;  // round trips for reads in this run
+  std::uint32_t fetches_ = 0;  // direct reads and round trips for reads in this run
   std::uint32_t next_pin_at_ = kFetchesBeforePin;
-  std::uint32_t unpins_ = 0;  // how often this run has left a pin for the present
+  std::uint32_t unpins_ = 0;  // how often this run has left a pin or snapshot for the present
   bool has_written_ = false;  // in this run or an earlier one
   bool began_pinned_ = false;
-  bool may_pin_ = true;  // The next run may start at a pinned revision.
-  using Place = RetryTurns::Place;
-  struct Queued {
-    std::string key;
-    Place place{};
-  };
-  std::optional<Queued> queued_;
+  bool may_pin_ = true;                       // The next run may start at a pinned revision.
+  std::shared_ptr<DirectSnapshot> snapshot_;  // only while the function runs
+  bool outdated_ = false;  // A key has changed since this run read it, so it cannot commit.
+  std::vector<TxnOp> refused_reads_;  // those that met this run's conflict
+  /// What the run before has read, as it was at `moment_`. This run may take it until it fetches.
+  std::vector<std::pair<TxnOp, TxnOpResult>> ahead_;
+  bool has_read_ahead_ = false;  // for this run or an earlier one
+  std::string queue_name_;
+  std::optional<RetryTurns::Place> place_;
+  bool has_waited_ = false;  // A call waits for its turn only once.
 
   /// The first key or prefix that was read, or else the first key that was written.
   std::string first_key_;

@@ -53,6 +53,7 @@ cairn_library(kv_node
   service/leases/prerequisites.cc
   service/read/cut_view.cc
   service/read/direct_reads.cc
+  service/read/direct_snapshot.cc
   service/read/list_cuts.cc
   service/read/lists.cc
   service/read/queries.cc

@@ -4,12 +4,45 @@
 // read that is sampled for tracing, because only the loop records tracing spans.
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
+#include <utility>
+#include <vector>
 
+#include "kv/key_value/direct_snapshot.h"
+#include "kv/node/service/read/direct_snapshot.h"
 #include "kv/store/host/store_impl.h"
 
 namespace cairn::kv {
+namespace {
+
+/// The metrics count a snapshot as one transaction, which ends with its first answer.
+class HostSnapshot final : public DirectSnapshot {
+ public:
+  HostSnapshot(Host& host, const Caller& who, CallMetrics::Call call)
+      : host_(host), snapshot_(host.direct_reads(), who), call_(call) {}
+
+  std::optional<std::vector<TxnOpResult>> read(const std::vector<TxnOp>& reads) override {
+    std::size_t bytes = 0;
+    for (const TxnOp& one : reads) bytes += one.key.size() + one.start.size() + one.end.size();
+    const Options& limits = host_.options();
+    if (reads.size() > limits.batch_operations_max || bytes > limits.batch_bytes_max)
+      return std::nullopt;
+    auto results = host_.read_directly([&] { return snapshot_.read(reads); });
+    if (results) std::exchange(call_, {}).end();
+    return results;
+  }
+  bool met_changes() const override { return snapshot_.met_changes(); }
+  std::optional<Revision> revision() const override { return snapshot_.revision(); }
+
+ private:
+  Host& host_;
+  DirectReads::Snapshot snapshot_;
+  CallMetrics::Call call_;
+};
+
+}  // namespace
 
 std::optional<ReadResult> Store::Impl::try_get(std::string_view key, const ReadOptions& options) {
   const CallMetrics::Call call = begin_call(CallMetrics::Kind::kGet);
@@ -27,6 +60,11 @@ std::optional<ScanResult> Store::Impl::try_scan(const ScanOptions& options) {
       [&] { return host->direct_reads().scan(options, who, port::system_random); });
   if (page) call.end();
   return page;
+}
+
+std::shared_ptr<DirectSnapshot> Store::Impl::try_snapshot() {
+  if (is_sampled()) return nullptr;
+  return std::make_shared<HostSnapshot>(*host, who, begin_call(Request(Txn())));
 }
 
 std::shared_ptr<RevocableView> Store::Impl::try_view(const ReadOptions& options) {

@@ -67,6 +67,7 @@ struct Store::Impl final : Driver {
 
   std::optional<ReadResult> try_get(std::string_view key, const ReadOptions& options) override;
   std::optional<ScanResult> try_scan(const ScanOptions& options) override;
+  std::shared_ptr<DirectSnapshot> try_snapshot() override;
   /// Returns null if the loop has to take the view.
   std::shared_ptr<RevocableView> try_view(const ReadOptions& options);
   bool try_for_each(ScanOptions& options, const std::function<bool(const Item&)>& visit,

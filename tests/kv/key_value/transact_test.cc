@@ -53,7 +53,7 @@ TEST_P(Contract, Transact_ThatOnlyReads_OutlastsAWriterWhoChangesEverything) {
     kv().write(WriteBatch().remove(old).put(next, "here").put(key("head"), next)).value();
   };
   advance();
-  const auto result = kv().transact([&](Transaction& t) {
+  const auto follow = [&](Transaction& t) {
     const std::string head = t.get(key("head")).value().value;
     advance();
     EXPECT_TRUE(t.get(head));
@@ -62,8 +62,10 @@ TEST_P(Contract, Transact_ThatOnlyReads_OutlastsAWriterWhoChangesEverything) {
     ASSERT_EQ(links.size(), 1u);
     EXPECT_EQ(links.front().key, head);
     EXPECT_FALSE(t.get(GetParam() + "/link/" + std::to_string(step)));
-  });
-  EXPECT_EQ(result.value().attempts, 2u);
+  };
+  // The second run has only the first one's keys read ahead, unless it is the last.
+  EXPECT_EQ(kv().transact(follow).value().attempts, 3u);
+  EXPECT_EQ(kv().transact(follow, {.attempts_max = 2}).value().attempts, 2u);
 }
 
 TEST_P(Contract, Updates_OfOneKey_TakeTurns) {

@@ -19,6 +19,7 @@
 
 namespace cairn::kv {
 
+class DirectSnapshot;
 class RetryTurns;
 
 /// Every callback runs once, on the driver's one thread. It runs inside the call only if the call
@@ -108,6 +109,10 @@ class Driver {
   [[nodiscard]] virtual std::optional<std::chrono::milliseconds> idempotency_window() const {
     return Options().idempotency_window;
   }
+
+  /// A fast path like try_get(), for get_many() and the reads of a blocking transaction. With null
+  /// they are sent as requests.
+  [[nodiscard]] virtual std::shared_ptr<DirectSnapshot> try_snapshot() { return nullptr; }
 };
 
 }  // namespace cairn::kv

@@ -165,6 +165,8 @@ class DirectReads {
     bool begun_ = false, broken_off_ = false;
   };
 
+  class Snapshot;  // direct_snapshot.h
+
   /// Counts the gets and pages that were answered.
   [[nodiscard]] std::uint64_t answered() const;
 
@@ -212,7 +214,7 @@ class DirectReads {
   std::shared_ptr<const ReadSource> source_ CAIRN_GUARDED_BY(mutex_);
   /// Indexed by the list's id modulo the size.
   std::array<OpenList, 64> lists_ CAIRN_GUARDED_BY(mutex_);
-  /// The snapshots of open Walk iterators. drain() nulls each pointer; its Walk erases the element.
+  /// The view of each Walk and Snapshot. drain() nulls each pointer; its owner erases the element.
   std::list<std::unique_ptr<EngineView>> views_ CAIRN_GUARDED_BY(mutex_);
 };
 
