@@ -70,7 +70,6 @@ ks::WorldOptions world_options(std::uint64_t seed, const Cluster::Settings& sett
   o.log = plan.log;
   o.apply = plan.apply;
   o.adjust = settings.adjust;
-  o.level = kv::kNewestLevel;
   return o;
 }
 

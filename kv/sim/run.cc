@@ -46,7 +46,6 @@ WorldOptions world_options(const Plan& plan, ConfigChanges* config, const Storag
   o.seed = plan.request.seed;
   o.nodes = plan.nodes;
   o.unchecked_options = true;
-  o.level = plan.levels == Levels::kOldest ? kFirstLevel : kNewestLevel;
   o.wall_offset_ms_max = plan.wall_offset_ms_max;
   o.network = plan.network;
   o.log = plan.log;
@@ -250,7 +249,7 @@ class Run {
       leave_to_operator();
       backup_probes_ = play_continuous_backup(world_);
     }
-    if (plan_.nodes == 1 && plan_.request.profile == "swarm" && plan_.levels != Levels::kOldest) {
+    if (plan_.nodes == 1 && plan_.request.profile == "swarm") {
       leave_to_operator();
       storage_ = Storage::kBackgroundSync;
       operator_probes_["unsynced-writes-lost"] = play_unsynced_writes(world_);

@@ -44,9 +44,7 @@ class Losses {
     const Roster roster = newest_roster(world_);
     const std::set<NodeId> sound = availability_.serving();
     // Skip this phase during a membership change, or without majorities: no replica would move.
-    if (sound.empty() || !roster.settled ||
-        world_.node(*sound.begin()).status().feature_level < kHealingLevel)
-      return 0;
+    if (sound.empty() || !roster.settled) return 0;
     std::ranges::set_intersection(roster.voters, sound, std::back_inserter(left_));
     const std::size_t replicas = newest_record(world_).replicas;
     if (replicas < 3 || left_.size() < replicas) return 0;

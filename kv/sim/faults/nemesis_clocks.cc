@@ -29,10 +29,9 @@ bool Nemesis::jump_wall_clock(NodeId node, raft::Random& random) {
   if (is_judged && world_.now() < clocks_rest_until_) return false;
   auto ms = static_cast<std::int64_t>(random.between(0, 40'000'000)) - 20'000'000;
   if (chance(random, 500)) ms /= 1'000;
-  // Large jumps need the newest feature level. Below it, retention windows follow revisions and
+  // Large jumps need feature level 6. Below it, retention windows follow revisions and
   // thus the wall clock, and the simulator's windows are only a month long.
-  if (is_judged || (plan_.levels == Levels::kNewest && chance(random, 500)))
-    ms = far_off_ms(random);
+  if (is_judged || (plan_.levels != Levels::kOlder && chance(random, 500))) ms = far_off_ms(random);
   if (is_judged && chance(random, 250)) ms = 0;
   const std::string how = "to " + std::to_string(ms) + " ms off";
 

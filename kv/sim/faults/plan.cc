@@ -99,6 +99,8 @@ class Draw {
     plan_.levels = plan_.request.levels.value_or(profile_.levels.value_or(drawn));
     // An upgrade restarts nodes, and in a calm run nothing happens to them.
     if (plan_.calm && plan_.levels == Levels::kMixed) plan_.levels = Levels::kNewest;
+    if (plan_.levels == Levels::kOlder)
+      plan_.old_level = static_cast<FeatureLevel>(r.between(kFirstLevel, kNinthLevel));
   }
 
   /// How many nodes may be damaged: no group loses the majority of its replicas.
@@ -241,7 +243,6 @@ class Draw {
     if (plan_.workloads.empty()) return;
     raft::Random r = random("plan-crowds");
     plan_.clients = plan_.request.clients.value_or(1);
-    plan_.old_level = kRevisionSetsLevel;
     plan_.options.idempotency_keys_max = Options{}.idempotency_keys_max;
     const bool from_the_start = chance(r, 700);
     if (from_the_start && plan_.workloads.contains(WorkloadKind::kPast))
@@ -277,7 +278,6 @@ class Draw {
     // Transactions wait for each other, and in a calm run none of them may run out of time.
     if (plan_.calm) plan_.timeout = std::chrono::seconds{5};
     if (!profile_.partitioned) return;
-    plan_.old_level = chance(r, 700) ? kAccessLevel : kRevisionSetsLevel;
     const bool retires = plan_.options.watch_window != Options{}.watch_window;
     if (chance(r, 500)) plan_.options.history = std::chrono::seconds{retires ? 1 : 16};
   }
@@ -287,8 +287,6 @@ class Draw {
     plan_.heal_core_only = chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts &&
                            !profile_.mishaps && !profile_.copies && !profile_.loses_files &&
                            !profile_.backs_up;
-    // A member that stays away would keep the level down that the workloads need.
-    if (!plan_.workloads.empty() && plan_.levels == Levels::kMixed) plan_.heal_core_only = false;
     plan_.mishaps = profile_.mishaps;
     plan_.loses_files = profile_.loses_files;
     plan_.backs_up = profile_.backs_up;
@@ -308,7 +306,7 @@ class Draw {
     const auto is_operated = [](const auto& fault) {
       return is_operators(fault.first) && fault.first != Fault::kLeaderMove;
     };
-    if (chance(r, 250) && plan_.nodes >= 3 && !plan_.calm && plan_.levels == Levels::kNewest &&
+    if (chance(r, 250) && plan_.nodes >= 3 && !plan_.calm && plan_.levels != Levels::kOlder &&
         !plan_.request.faults && std::ranges::none_of(plan_.faults, is_operated))
       plan_.zones = chance(r, 800) ? 3 : 2;
   }
@@ -337,7 +335,7 @@ class Draw {
 
   void healing() {
     raft::Random r = random("plan-healing");
-    const bool has_spare = plan_.nodes > plan_.replicas && plan_.levels != Levels::kOldest;
+    const bool has_spare = plan_.nodes > plan_.replicas && plan_.levels != Levels::kOlder;
     const bool drawn = chance(r, 250) && has_spare && !plan_.request.levels;
     if (!(drawn || profile_.heals) || plan_.calm) return;
     plan_.options.replace_after = std::chrono::milliseconds{log_uniform(r, 500, 3'999)};
@@ -428,6 +426,7 @@ std::string Plan::describe() const {
   if (heals())
     text = "replacing after " + std::to_string(options.replace_after.count()) + " ms, " + text;
   if (levels == Levels::kMixed) text = "mixed feature levels, " + text;
+  if (levels == Levels::kOlder) text = "from level " + std::to_string(old_level) + ", " + text;
   for (const auto& [fault, mean] : faults) text += " " + std::string(name_of(fault));
   text += heal_core_only ? "; at the end a majority is healed" : "; at the end all is healed";
   if (outage) text += ", and then a minority fails";

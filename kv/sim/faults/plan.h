@@ -16,9 +16,9 @@
 
 namespace cairn::kv::sim {
 
-/// Which feature level the nodes offer: all the first, some of each (upgrades.h), or all the
-/// newest.
-enum class Levels { kOldest, kMixed, kNewest };
+/// Which feature level the nodes offer (upgrades.h): all an older one until the cluster is stopped
+/// for its upgrade, some that of the last release and some the newest, or all the newest.
+enum class Levels { kOlder, kMixed, kNewest };
 
 /// Which wall clocks Fault::kWallJump sets wrong. A brief jump of all is undone within seconds.
 enum class WrongClocks { kAny, kMinority, kBriefly };
@@ -74,8 +74,8 @@ struct Plan {
   std::uint32_t replicas = 3;
   Time length{0};
   bool calm = false;
-  Levels levels = Levels::kOldest;
-  FeatureLevel old_level = kFirstLevel;  // that the old ones of mixed nodes offer
+  Levels levels = Levels::kNewest;
+  FeatureLevel old_level = kTenthLevel;  // that nodes offer until their upgrade
   /// Monotonic clocks drift by no more than this and never jump; 0: they may do anything.
   std::uint32_t drift_ppm_max = 0;
   WrongClocks wrong_clocks = WrongClocks::kAny;

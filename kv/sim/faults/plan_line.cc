@@ -10,7 +10,7 @@ namespace cairn::kv::sim {
 
 namespace {
 
-constexpr std::array<std::string_view, 3> kLevelsNames{"oldest", "mixed", "newest"};
+constexpr std::array<std::string_view, 3> kLevelsNames{"older", "mixed", "newest"};
 
 std::optional<std::uint64_t> number_in(std::string_view text) {
   std::uint64_t n = 0;
@@ -34,7 +34,7 @@ std::string parse_faults(std::string_view names, std::set<Fault>* faults) {
 
 std::string parse_levels(std::string_view name, RunRequest* request) {
   const auto found = std::find(kLevelsNames.begin(), kLevelsNames.end(), name);
-  if (found == kLevelsNames.end()) return "levels: oldest, mixed or newest";
+  if (found == kLevelsNames.end()) return "levels: older, mixed or newest";
   request->levels = static_cast<Levels>(found - kLevelsNames.begin());
   return {};
 }

@@ -182,6 +182,10 @@ std::vector<Profile> by_hazard() {
           Levels::kMixed,
           with_tiny_logs(directed("d1-upgrades", "nodes are upgraded and rolled back one by one",
                                   {kIsolate, kKill, kPowerCut, kReset, kLeaderMove}))),
+      with_levels(
+          Levels::kOlder,
+          directed("old-data", "a full-stop upgrade from the state and log of an older level",
+                   {kIsolate, kKill, kPowerCut, kReset, kLeaderMove})),
       with_ghosts(directed("d4-ghosts", "one node is recovered alone, and the others come back",
                            {kKill, kPowerCut, kIsolate, kReset})),
       with_leases(directed("q4-leases", "leaders that read under leases, and lose their place",
@@ -225,7 +229,7 @@ Profile continuous_backup_profile() {
   p.length_max = Time(2'000'000);
   p.think_min = Time(20'000);
   p.value_max = 200;
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 Profile healing_profile() {
@@ -242,7 +246,7 @@ Profile healing_profile() {
   p.fault_every_max = Time(16'000'000);
   p.think_min = Time(40'000);
   p.think_max = Time(240'000);
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 /// What operators do, and what their machines do to them.
@@ -275,7 +279,7 @@ std::vector<Profile> by_operation() {
   lost.length_max = Time(2'000'000);
   return {replicas,
           week,
-          with_levels(Levels::kNewest, lost),
+          lost,
           copies,
           copies_of_five,
           wide_area_profile(),
@@ -356,7 +360,7 @@ Profile library_profile() {
   p.partitioned = false;
   p.fault_every_min = Time(2'000'000);
   p.fault_every_max = Time(16'000'000);
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 Profile ranges_profile() {
@@ -379,7 +383,7 @@ Profile wrong_clocks_profile() {
   p.fault_every_max = Time(39'000'000);
   p.think_min = Time(600'000);
   p.think_max = Time(1'199'000);
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 Profile order_profile() {
@@ -389,7 +393,7 @@ Profile order_profile() {
   p.partitioned = true;
   p.length_min = Time(1'500'000);
   p.length_max = Time(2'999'000);
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 Profile bulk_profile() {
@@ -403,7 +407,7 @@ Profile bulk_profile() {
   p.length_max = Time(2'999'000);
   p.fault_every_min = Time(2'000'000);
   p.fault_every_max = Time(16'000'000);
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 Profile slow_merges_profile() {
@@ -419,7 +423,7 @@ Profile slow_merges_profile() {
   p.keys_min = p.keys_max = 48;
   p.value_min = 2'000;
   p.value_max = 3'999;
-  return with_levels(Levels::kNewest, p);
+  return p;
 }
 
 std::vector<Profile> by_feature() {

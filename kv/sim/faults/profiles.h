@@ -24,7 +24,7 @@ struct Profile {
   bool visitors = false;     // clients who use the rest of the calls; one partition
   bool past_budget = false;  // every node may be damaged: judged for safety alone
   bool ghosts = false;       // in the end one goes on alone, and the others come back
-  std::optional<Levels> levels = Levels::kOldest;  // nullopt: drawn
+  std::optional<Levels> levels = Levels::kNewest;  // nullopt: drawn
   bool mishaps = false;      // in the end an operator's mishaps follow each other
   bool loses_files = false;  // in the end files are removed and damaged, on all nodes at once too
   bool backs_up = false;     // in the end a continuous backup meets faults of its own

@@ -40,7 +40,6 @@ class BackupOperator {
                                                 {"orders", &BackupOperator::order_backup}}};
     world_.start_all();
     await_all_shipped();
-    began_at_level_9_ = world_.options_of(1).feature_level == kNinthLevel;
     for (std::uint64_t left = chance_.between(4, 9); left > 0 && goes_on(); --left) {
       write_for(any_time(1500));
       if (chance(chance_, 400)) pass(any_time(1500));
@@ -216,18 +215,8 @@ class BackupOperator {
 
   void toggle_shipping() { ship_fails_ = !ship_fails_; }
 
-  void upgrade() {
-    for (const NodeId id : world_.running()) {
-      stop(id);
-      world_.offer_level(id, kNewestLevel);
-      world_.start_all();
-      write_for(any_time(2000));
-    }
-  }
-
   /// All nodes go back to a copy of one moment, with their backup directories or without.
   void roll_back() {
-    if (began_at_level_9_) return upgrade();  // Its files do not show every rollback.
     if (chance(chance_, 500))
       for (const NodeId id : world_.running()) stop(id);
     world_.run_until([this] { return pasts_.knows_all(); }, std::chrono::seconds{1});
@@ -377,7 +366,7 @@ class BackupOperator {
   KeptBackups kept_{world_, plan_};
   const bool ships_ = chance(chance_, 650);
   const bool has_small_disks_ = world_.random("backup-space").next() % 3 == 0;
-  bool ship_fails_ = false, began_at_level_9_ = false;
+  bool ship_fails_ = false;
   BackupFiles bucket_;
   NodeId short_disk_ = 0;
   std::uint64_t inodes_ = 0, writes_ = 0;

@@ -10,15 +10,18 @@ namespace cairn::kv::sim {
 
 Upgrades::Upgrades(World& world, const Plan& plan)
     : world_(world), plan_(plan), random_(world.random("upgrades")) {
-  if (plan.levels != Levels::kMixed) return;
+  if (plan.levels == Levels::kNewest) return;
   old_.insert(random_.between(1, plan.nodes));
   for (NodeId node = 1; node <= plan.nodes; ++node)
-    if (chance(random_, 500)) old_.insert(node);
+    if (plan.levels == Levels::kOlder || chance(random_, 500)) old_.insert(node);
   for (const NodeId node : old_) world_.offer_level(node, plan_.old_level);
-  never_offered_ = old_;
+  if (plan.levels == Levels::kMixed) never_offered_ = old_;
 }
 
 void Upgrades::begin() {
+  if (plan_.levels == Levels::kOlder)
+    world_.at(world_.now() + plan_.length * static_cast<int>(random_.between(10, 70)) / 100,
+              [this] { finish(); });
   if (plan_.levels != Levels::kMixed) return;
   // Upgrade sooner in runs that reshard, since partitions change only after the upgrade.
   const std::uint64_t longest = plan_.reshards() ? 400'000 : 1'200'000;
@@ -99,7 +102,7 @@ bool Upgrades::all_groups_are_newest() {
 
 void Upgrades::expect_newest_level() {
   constexpr int kLevelLooks = 50;
-  if (plan_.levels == Levels::kOldest || plan_.heal_core_only) return;
+  if (plan_.heal_core_only) return;
   for (const NodeId id : newest_roster(world_).nodes)
     if (!world_.running(id) || !world_.node(id).not_ready_reasons().empty()) return;
   for (int look = 0; look < kLevelLooks; ++look) {

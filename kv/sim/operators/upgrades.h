@@ -17,7 +17,8 @@ class Upgrades final : public Observer {
   /// Chooses the build that each node starts with.
   Upgrades(World& world, const Plan& plan);
 
-  /// Starts switching nodes between builds. It kills a node, and the fault injector restarts it.
+  /// Starts switching nodes between builds, one by one or, from an older level, all at once. It
+  /// kills a node, and the fault injector restarts it.
   void begin();
   /// Upgrades all nodes that are still old.
   void finish();

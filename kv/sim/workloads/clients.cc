@@ -163,9 +163,10 @@ void Clients::put(std::size_t client, const SeenPtr& seen, int attempts) {
   options.if_absent = seen->kind == Kind::kCreate;
   if (seen->if_revision != 0) options.if_revision = seen->if_revision;
   // Every other client swaps by a command of level 2. No item ever has revision 1.
-  if (seen->kind == Kind::kSwap && plan_.levels != Levels::kOldest && !plan_.calm &&
-      client % 2 == 0)
+  if (seen->kind == Kind::kSwap && !plan_.calm && client % 2 == 0)
     options.require_revision_in = RevisionSet{{1, std::exchange(options.if_revision, {})}};
+  // The others swap by one of the newest level while levels are mixed. No item has a lifetime.
+  options.keep_ttl = seen->kind == Kind::kSwap && plan_.levels == Levels::kMixed && client % 2 == 1;
   options.idempotency_key = seen->idempotency_key;
   options.timeout = plan_.timeout;
   auto call = world_.put(clients_[client].at, seen->key, seen->value, options);

@@ -153,8 +153,7 @@ class ClockWorkload final : public Workload {
   void claim_backup(Actor& actor, KeyArea& area) {
     const auto claim = [](Node& node, Callback<bool> done) {
       BackupLedger& ledger = node.backup_ledger();
-      if (!node.orders_writes() || !ledger.is_older_than(std::chrono::minutes{5}))
-        return done(false);
+      if (!ledger.is_older_than(std::chrono::minutes{5})) return done(false);
       BackupStatus next = ledger.status();
       next.taken_ms = node.date_ms();
       ledger.replace(next, [done](const Result<void>& stored) { done(stored.has_value()); });

@@ -275,8 +275,7 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
       rest(actor);
       expect_of_cluster(span, [=](const ClusterModel& model) {
         std::string last, wrong;
-        if (pages->empty() || !(span.may_span || model.has_decided_before(span.begin)))
-          return wrong;
+        if (pages->empty()) return wrong;
         for (const ScanResult& page : *pages) wrong += check_page(model, options, page, last);
         return wrong +
                check_present(model, span, keys_below(options.prefix), pages->front().revision);

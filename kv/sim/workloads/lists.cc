@@ -77,11 +77,9 @@ class ListWorkload final : public Workload {
     if (later) reached(pinned ? "list-pages-of-first-moment" : "list-pages-of-new-moment");
     if (pinned && (!later || seen.revision != listing.revision))
       fail(span, "says that it keeps the list's moment, and has another revision");
-    // Scans pin their snapshot once all nodes know of feature level 3, which takes well under 3 s.
-    const bool may_pin = plan().levels == Levels::kNewest && span.begin > std::chrono::seconds{3};
     const bool undisturbed =
         plan().calm || (world().nodes() == 1 && life == listing.life && world().all_ready());
-    if (later && !pinned && may_pin && undisturbed && !has_evicted_pins())
+    if (later && !pinned && undisturbed && !has_evicted_pins())
       fail(span, "has given up the list's moment without a reason");
   }
 

@@ -14,8 +14,6 @@ class OrderWorkload final : public Workload {
       : Workload(scene, "ORDER", "order", 6,
                  {"order-by-node", "order-by-name", "order-by-tag", "order-causal-lists"}) {}
 
-  [[nodiscard]] bool needs_newest_level() const override { return true; }
-
  private:
   enum class Link { kNode, kName, kTag };
   struct Listed {

@@ -122,15 +122,7 @@ class PastWorkload final : public Workload {
     // Measure the age from the write within 1 of `revision`, allowing for a slightly fast clock.
     const Time lasted = span.end - area.begun.lower_bound(revision - 1)->second;
     const Time left = promise->window - lasted - lasted / 1000 - std::chrono::milliseconds{2};
-    if (left <= Time(0)) return;
-    if (plan().levels == Levels::kNewest) return fail(span, "is refused within the window");
-    // Below the newest feature level, history expires by revisions, including those of a key's
-    // former partition. So skip the check in runs that reshard.
-    if (plan().reshards()) return;
-    expect(span, [=](const Model& model) {
-      const auto age = time_of(model.revision_at(span.commit_at_end)) - time_of(revision);
-      return age < left ? "is refused within the window" : "";
-    });
+    if (left > Time(0)) fail(span, "is refused within the window");
   }
 
   void ask_settings(Actor& actor, KeyArea& area, bool may_change) {

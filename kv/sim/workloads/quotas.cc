@@ -18,7 +18,6 @@ class QuotaWorkload final : public Workload {
       : Workload(scene, "QUOTA", "quota", 2, {"quota-writes", "quota-refusals"}) {
     use_only({"quota/"});
   }
-  [[nodiscard]] bool needs_newest_level() const override { return true; }
 
  private:
   static constexpr int kKeysMax = 3;

@@ -44,7 +44,6 @@ class RangeWorkload final : public Workload {
                  {"range-txn-writes", "range-txn-reads", "range-key-not-found", "range-later-pages",
                   "range-compactions", "range-compacted", "range-lease-exists",
                   "range-history-stays"}) {}
-  [[nodiscard]] bool needs_newest_level() const override { return true; }
 
  private:
   KeyArea& area() { return areas().front(); }

@@ -13,10 +13,6 @@ SpanningWorkload::SpanningWorkload(Scene& scene, const char* oracle, const std::
 }
 
 bool SpanningWorkload::excuses(const Span& span, const Error& error) const {
-  // Allow kCrossPartition until the cluster reaches kSpanningLevel. That takes well under 3 s in a
-  // run without faults, and otherwise happens once the faults have ended.
-  if (error.code == Errc::kCrossPartition)
-    return !span.may_span && (!plan().calm || span.begin < std::chrono::seconds{3});
   return (!plan().calm && error.code == Errc::kTxnConflict) || Workload::excuses(span, error);
 }
 

@@ -15,9 +15,6 @@
 namespace cairn::kv::sim {
 
 class SpanningWorkload : public Workload {
- public:
-  [[nodiscard]] bool needs_newest_level() const override { return true; }
-
  protected:
   /// Returns what is wrong, or an empty string.
   using ClusterCheck = std::function<std::string(const ClusterModel& model)>;
@@ -34,7 +31,7 @@ class SpanningWorkload : public Workload {
   [[nodiscard]] KeyArea& area() { return areas().front(); }
   /// Returns the revision of each key's newest put by write_anywhere() that was answered.
   [[nodiscard]] const std::map<std::string, Revision>& newest_puts() const { return newest_puts_; }
-  /// Says whether the cluster has served a request that needs all partitions at feature level 5.
+  /// Says whether the cluster has served a request that needs all partitions.
   [[nodiscard]] bool has_spanned() const { return has_spanned_; }
   void note_spanned() { has_spanned_ = true; }
   /// Makes such a request, and schedules the actor's next action.

@@ -38,8 +38,6 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
   using LifePtr = std::shared_ptr<Life>;
 
   void act(Actor& actor) override {
-    // Wait for feature level 5. Below it, a lease covers one partition and has weaker guarantees.
-    if (!has_spanned()) return span_all_partitions(actor);
     LifePtr& own = own_.at(actor.number);
     const std::uint64_t what = actor.random.between(1, 100);
     if (!own || what <= 5) return grant(actor, own);

@@ -1,7 +1,5 @@
 // Clients that scan, count, take views and backups, and read old revisions of all partitions while
-// others write. Each answer must be the cluster's state at its revision. Until the first
-// transaction across partitions is decided, the cluster may be below feature level 5 and need not
-// show a consistent snapshot.
+// others write. Each answer must be the cluster's state at its revision.
 #include <algorithm>
 
 #include "kv/sim/oracles/backup_items.h"
@@ -82,8 +80,6 @@ class SpanningReadWorkload final : public SpanningWorkload {
     };
     std::vector<Errc> refusals;
     if (past != 0) refusals.push_back(Errc::kCompacted);
-    // Below feature level 5, a leader refuses to advance to a revision far ahead of its own.
-    if (past != 0 && !has_spanned()) refusals.push_back(Errc::kBadRequest);
     await(actor, past != 0 ? "list of the past" : "list", area(),
           world().scan(actor.at, listing.options), then, refusals);
   }
@@ -115,7 +111,6 @@ class SpanningReadWorkload final : public SpanningWorkload {
         listing.rest.start = covered.end = only_key(seen.items.back().key).end;
     }
     expect_of_cluster(span, [=, this](const ClusterModel& model) -> std::string {
-      if (!model.has_decided_before(moment.begin)) return {};
       reached(past ? "spanning-past-lists" : "spanning-lists");
       if (!same_moment && model.was_asked_to_close(seen.revision))
         reached("spanning-list-second-rounds");
@@ -174,7 +169,8 @@ class SpanningReadWorkload final : public SpanningWorkload {
     expect_of_cluster(
         span,
         [this, span, revision, items = std::move(items)](const ClusterModel& model) -> std::string {
-          if (!model.has_decided_before(span.begin)) return {};
+          // Until a transaction has spanned partitions, the cluster may have had only one.
+          if (revision == 0 && !model.has_decided_before(span.begin)) return {};
           if (revision == 0 && !items.empty()) return "names no moment";
           const KeyRange range = keys_below(area().prefix);
           const std::string wrong = check_state(model, range, revision, items);

@@ -116,10 +116,7 @@ class SpanningWatchWorkload final : public SpanningWorkload {
     const auto then = [this, &actor, &watcher](const Span& span, const Result<EventBatch>& result) {
       rest(actor);
       if (refused_with(result, Errc::kCompacted)) compacted(watcher, span);
-      // Reset a watch that was compacted, or that never began because the feature level is below 5.
-      if (refused_with(result, Errc::kCompacted) ||
-          (refused_with(result, Errc::kCrossPartition) && !watcher.position))
-        watcher = {};
+      if (refused_with(result, Errc::kCompacted)) watcher = {};
       if (!result) return;
       const auto is_long = [](const auto& one) { return one.cursor.size() > kCursorBytesMax; };
       if (is_long(*result) || std::ranges::any_of(result->events, is_long))

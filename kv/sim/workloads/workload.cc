@@ -161,24 +161,9 @@ std::string Workload::new_value() {
   return "<value " + std::to_string(++scene_.values) + ">";
 }
 
-bool Workload::may_span_at(NodeId node) {
-  const auto is_upgraded = [this](NodeId id) {
-    Engine* const engine = world().running(id) ? world().node(id).engine() : nullptr;
-    if (engine == nullptr || engine->highest_level() < kSpanningLevel) return false;
-    return scene_.has_spanning_level ||
-           std::ranges::all_of(world().node(id).groups(), [engine](const Node::GroupStatus& one) {
-             return engine->level(one.group) >= kSpanningLevel;
-           });
-  };
-  if (!scene_.has_spanning_level)
-    scene_.has_spanning_level = std::ranges::all_of(scene_.nodes, is_upgraded);
-  return scene_.has_spanning_level && is_upgraded(node);
-}
-
 Span Workload::open(const Actor& actor, const char* what, const KeyArea& area, KeyAccess access) {
   Span span{kFirstWorkloadCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
-  span.may_span = plan().spans_partitions() && may_span_at(actor.at);
   ClientEvent begin{ClientEvent::Kind::kBegin, span.begin, span.call, span.node, what};
   if (area.prefix.find('{') != std::string::npos) {
     begin.key = area.prefix;
@@ -220,13 +205,6 @@ void Workload::worked(const KeyArea& area) {
 }
 
 bool Workload::served() const {
-  if (needs_newest_level() && plan().levels == Levels::kMixed) {
-    const auto is_down = [&world = scene_.world](NodeId node) {
-      return !world.running(node) || !world.node(node).not_ready_reasons().empty();
-    };
-    if (std::ranges::any_of(newest_record(scene_.world).nodes, is_down, &ClusterNode::id))
-      return true;
-  }
   return std::ranges::count(worked_, false) == 0;
 }
 

@@ -28,7 +28,6 @@ struct Scene {
   Ledger& ledger;
   std::vector<NodeId> nodes{};      // the nodes that clients may ask
   std::optional<Time> healed_at{};  // when the faults ended
-  bool has_spanning_level = false;  // All groups have been seen at kSpanningLevel.
   std::set<NodeId> struck_disks{};  // the nodes whose disk has had a fault
   /// By group, the revision up to which some replica has got a snapshot instead of the events.
   std::map<raft::GroupId, Revision> snapshots_upto{};
@@ -68,9 +67,6 @@ struct Span {
   raft::GroupId group = 0;
   Time begin{0}, end{0};
   raft::Index commit_at_begin = 0, commit_at_end = 0;
-  /// Set if the call may span partitions: when it began, its node was at kSpanningLevel, and all
-  /// groups had been seen at that level.
-  bool may_span = false;
 
   /// Returns this span extended back to the start of `first`, the operation's first attempt.
   [[nodiscard]] Span since(const Span& first) const;
@@ -93,8 +89,6 @@ class Workload {
   [[nodiscard]] bool idle() const { return at_work_ == 0; }
   /// Says whether the tested feature has worked in each KeyArea since the faults ended.
   [[nodiscard]] bool served() const;
-  /// Says whether the workload needs the newest feature level, which a member that is down blocks.
-  [[nodiscard]] virtual bool needs_newest_level() const { return false; }
   /// Returns how long the cluster must keep running between the last call and the final checks.
   [[nodiscard]] virtual Time aftermath() const { return Time(0); }
   /// Runs the registered checks, and fails the run for each wrong answer.
@@ -179,7 +173,6 @@ class Workload {
   [[nodiscard]] bool stopped() const { return stopped_; }
 
  private:
-  [[nodiscard]] bool may_span_at(NodeId node);
   void follow_areas();
   void place_areas();
   Span open(const Actor& actor, const char* what, const KeyArea& area, KeyAccess access);

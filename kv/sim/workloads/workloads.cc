@@ -8,21 +8,6 @@
 #include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {
-namespace {
-
-/// Says whether a member that is down keeps the feature level from rising. A damaged node is not
-/// restarted, and an upgrade cannot finish without it.
-bool level_waits_for_dead_member(World& world) {
-  const auto runs = [&world](NodeId id) { return id <= world.nodes() && world.running(id); };
-  const auto is_upgraded = [&world](NodeId id) {
-    return world.node(id).engine() != nullptr &&
-           world.node(id).engine()->highest_level() == kNewestLevel;
-  };
-  return !std::ranges::all_of(newest_roster(world).nodes, runs) &&
-         std::ranges::none_of(world.running(), is_upgraded);
-}
-
-}  // namespace
 
 Workloads::Workloads(World& world, const Plan& plan, Ledger& ledger) : scene_{world, plan, ledger} {
   // The workload factories, in the order of WorkloadKind.
@@ -86,8 +71,7 @@ void Workloads::begin() {
 void Workloads::serve_and_stop(const std::set<NodeId>& healed) {
   scene_.nodes.assign(healed.begin(), healed.end());
   scene_.healed_at = scene_.world.now();
-  if (!level_waits_for_dead_member(scene_.world))
-    await_all(&Workload::served, "the feature does not work in a healed cluster");
+  await_all(&Workload::served, "the feature does not work in a healed cluster");
   for (const auto& workload : workloads_) workload->stop();
   await_all(&Workload::idle, "a client has not finished");
 }

@@ -225,7 +225,9 @@ Result<void> World::start(NodeId id) {
   }
   note(id, {LogLine::Level::kInfo, "starts"});
   const Options options = options_for(id);
-  if (auto valid = validate(options); !valid && !options_.unchecked_options) {
+  Options checked = options;
+  checked.feature_level = 0;
+  if (auto valid = validate(checked); !valid && !options_.unchecked_options) {
     end_life(id, false);
     return valid.error();
   }

@@ -42,9 +42,9 @@ struct WorldOptions {
   std::int64_t wall_offset_ms_max = 2'000;  // each node's clock is off by up to this, both ways
   /// Options need not be within what validate() allows: so that limits can be tiny.
   bool unchecked_options = false;
-  /// Nodes offer this level until World::offer_level() says otherwise. With the first one no entry
-  /// raises it, so a story keeps its log indexes and its trace when a new level is added.
-  FeatureLevel level = kFirstLevel;
+  /// Nodes offer this level until World::offer_level() says otherwise. A level that validate()
+  /// refuses serves to write the state and log of that level, for an upgrade of the whole cluster.
+  FeatureLevel level = kNewestLevel;
   std::size_t handover_chunk_bytes = 0;  // 0: as in kvd
   std::size_t commit_page_bytes = 0;     // likewise
   /// How fast the nodes write their tables; 0: it takes no time.

@@ -171,6 +171,7 @@ TEST(MergeUsage, ListsNoChild_ThatAShortenedListMayLack) {
 
 TEST(UsageStory, DataFromBeforeTheUpgrade_IsCountedWithoutAnyWrite) {
   Story story(9, 1);
+  story.world.offer_level(1, kFirstLevel);
   ASSERT_TRUE(story.up());
   for (int i = 0; i < 9; ++i)
     ASSERT_TRUE(story.put(1, "old/" + std::to_string(i), std::string(1u << 20, 'v')));

@@ -60,12 +60,9 @@ class Story {
     return o;
   }
 
-  /// Likewise, with nodes that offer the newest feature level.
   static WorldOptions newest(std::uint64_t seed, std::size_t nodes = 3,
                              std::function<void(Options&)> adjust = {}) {
-    WorldOptions o = options(seed, nodes, std::move(adjust));
-    o.level = kNewestLevel;
-    return o;
+    return options(seed, nodes, std::move(adjust));
   }
 
   /// All start, found the cluster if it is not, and are ready.

@@ -17,7 +17,6 @@ WorldOptions options(std::size_t nodes) {
   WorldOptions o;
   o.seed = 7;
   o.nodes = nodes;
-  o.level = kNewestLevel;
   // Small enough that segments are born, filled and recycled, and the engine is flushed.
   o.adjust = [](Options& options) {
     options.log_entries_kept = 100;
