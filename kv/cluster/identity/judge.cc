@@ -64,11 +64,13 @@ Judgement judge(const net::Hello& hello, const Identity& me,
   const Judgement stranger =
       refused(hello.record_epoch > record_epoch ? Verdict::kBusy : Verdict::kWiped);
   // A member to be has nothing yet; what a directory of an earlier life holds does not count.
-  if (member->incarnation == 0) return hello.founding.cluster_id == 0 ? accepted : stranger;
-  if (member->incarnation != hello.incarnation) return stranger;
+  if (member->incarnation == 0 && hello.founding.cluster_id == 0) return accepted;
+  // It may have joined while this node was away, and be the only one left to tell it so.
+  const bool may_have_joined = member->incarnation == 0 && hello.record_epoch > record_epoch;
+  if (member->incarnation != hello.incarnation && !may_have_joined) return stranger;
   if (known == me.peers().end()) return accepted;
   // An earlier incarnation's, met before the founding or replaced since, is forgotten.
-  if (known->second.incarnation != member->incarnation) return accepted;
+  if (known->second.incarnation != hello.incarnation) return accepted;
   return continues(hello, known->second) ? accepted : refused(Verdict::kWiped);
 }
 

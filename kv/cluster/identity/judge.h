@@ -37,8 +37,8 @@ struct Judgement {
 /// 5. The hello says the same thing twice: its boots rise by one, at most kBootsKept of them, and
 ///    end with its own; else kWiped.
 /// 6. Founded: the sender has the incarnation of the cluster record; one that was not met yet comes
-///    with a directory that is not founded. Else kWiped; kBusy if the sender knows a newer record
-///    than this node (`record_epoch`).
+///    with a directory that is not founded, or knows a newer record than this node
+///    (`record_epoch`), which then decides. Else kWiped; kBusy if the sender knows a newer record.
 /// 7. Founded: the triple stored for the sender is of the same incarnation, not of a later boot,
 ///    and that very boot and nonce stand in the hello's list; else kWiped. A triple older than the
 ///    list reaches back (a node that started a thousand times without this one) is refused too:

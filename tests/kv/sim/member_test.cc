@@ -408,5 +408,21 @@ TEST(SimMembers, ChangesUnderCrashes_LoseNothing_AndSettle) {
   }
 }
 
+TEST(SimMembers, NodeThatHasMissedAJoin_LearnsOfItFromTheNewMember) {
+  MemberStory story(1);
+  ASSERT_TRUE(story.up());
+  const NodeId added = story.world.add_node();
+  MemberChange replacing = adding(added);
+  replacing.remove = {2};
+  story.change_for_sure(1, replacing);
+  story.world.run_for(seconds{1});
+  ASSERT_NE(story.membership(3, added), "");
+  ASSERT_TRUE(story.world.stop(3) && story.world.start(added));
+  ASSERT_TRUE(
+      story.world.run_until([&] { return story.world.node(2).groups().empty(); }, seconds{30}));
+  ASSERT_TRUE(story.world.stop(2) && story.world.stop(1) && story.world.start(3));
+  EXPECT_TRUE(story.ready() && story.put_until_ok(3, "k", "v"));
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim

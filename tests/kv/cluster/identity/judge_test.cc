@@ -225,6 +225,16 @@ TEST_F(Judge_Story, MemberAddedAgain_WithTheDirectoryOfItsEarlierLife_IsWiped) {
   EXPECT_EQ(as_fourth(four.hello(1), 0), Verdict::kWiped);
 }
 
+TEST_F(Judge_Story, MemberThatHasJoinedUnseen_IsAccepted_SinceItKnowsANewerRecord) {
+  found();
+  Machine four{4};
+  four.start();
+  ASSERT_TRUE(four.me().record_founding(record()).has_value());
+  auto hello = four.hello(1);
+  hello.record_epoch = 3;
+  EXPECT_EQ(as_fourth(hello, 0), Verdict::kAccepted);
+}
+
 TEST_F(Judge_Story, SenderWithANewerRecord_IsNotJudgedByAnOlderOne) {
   found();
   Machine four{4};
