@@ -68,15 +68,6 @@ Revision revision_told(const T& result) {
     return result.revision;
 }
 
-/// A node of the first version does not say how it served a read, but it had only one way to serve
-/// an eventual one.
-void assume_served(const Call& call, door::Reply& reply) {
-  const ReadOptions* read = door::read_options_of(call.request);
-  if (read == nullptr || read->consistency != Consistency::kEventual) return;
-  if (auto* found = std::get_if<ReadResult>(&reply.body)) found->served.path = ReadPath::kLocal;
-  if (auto* page = std::get_if<ScanResult>(&reply.body)) page->served.path = ReadPath::kLocal;
-}
-
 }  // namespace
 
 Micros Core::pause_of(const Call& call) {
@@ -101,7 +92,6 @@ void Core::answered(Link& link, CallPtr call, door::Reply reply) {
   }
   judge_attempt(*call, kBothWork);
   if (link.is_suspect()) routes_.trust_again(link);
-  if (link.protocol() == 1) assume_served(*call, reply);
   succeeded(call, reply);
 }
 
@@ -315,6 +305,8 @@ void Core::link_refused(Link& link, const door::Goodbye& word) {
   Door* const door = routes_.door_of(link);
   if (door == nullptr) return;
   door->last_failure = door::name(word.reason);
+  if (word.reason == door::Reason::kProtocol && word.protocol_max < door::kProtocolMin)
+    door->last_failure += " (this client needs nodes of 0.7.0 or later: upgrade them first)";
   if (word.reason == door::Reason::kIdle) return;
   routes_.avoid(link, now() + kAvoidFor);
   door->dial_after =

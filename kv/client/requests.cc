@@ -4,7 +4,6 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <variant>
@@ -45,6 +44,7 @@ CallPtr write_call(Command command, const WriteOptions& options) {
   call->effect = effect_under(command.idempotency_key);
   call->request.explain = options.explain;
   call->min_revision = options.min_revision;
+  call->keeps_ttl = std::ranges::any_of(command.operations, &Operation::keep_ttl);
   call->request.body = std::move(command);
   return call;
 }
@@ -101,23 +101,11 @@ CallPtr request_call(Request request) {
       call->request.body.emplace<door::Coded>(door::Coded{encode_tagged(request)}).bytes.size();
   if (auto* txn = std::get_if<Txn>(&request)) {
     call->min_revision = txn->min_revision;
+    call->keeps_ttl = has_put_keeping_ttl(*txn);
     keep_first_member(*txn);
   }
   call->general->request = std::move(request);
   return call;
-}
-
-bool fit_to_protocol(Call& call, std::uint16_t protocol) {
-  if (!call.general) return protocol >= door::protocol_needed(call.request);
-  if (protocol >= kKeepTtlProtocol) return true;
-  // Decode the encoded request, because keep_first_member() may have cut GeneralRequest::request.
-  std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
-  const Result<Request> whole = request_from(bytes);
-  if (!whole || protocol < first_protocol_of(*whole)) return false;
-  if (protocol >= kTaggedProtocol) return true;
-  std::optional<std::string> positional = encode_positional(*whole);
-  if (positional) bytes = std::move(*positional);
-  return positional.has_value();
 }
 
 Micros shorten_wait(Call& call, Micros passed) {
@@ -126,9 +114,7 @@ Micros shorten_wait(Call& call, Micros passed) {
   // Without a wait, a retry would leave the place of an earlier attempt in a lock's queue.
   const auto wait = std::max(left, std::chrono::milliseconds{1});
   set_wait(call.general->request, wait);
-  std::string& bytes = std::get<door::Coded>(call.request.body).bytes;
-  const bool tagged = wire_form_of(bytes) == WireForm::kTagged;
-  bytes = tagged ? encode_tagged(call.general->request) : encode_for_peer(call.general->request);
+  std::get<door::Coded>(call.request.body).bytes = encode_tagged(call.general->request);
   return wait;
 }
 

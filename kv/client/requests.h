@@ -19,8 +19,4 @@ namespace cairn::kv::client {
 /// rest of the wait.
 Micros shorten_wait(Call& call, Micros passed);
 
-/// Gives the call the wire form that a node of this version reads. Returns false if that node
-/// would not understand all of it.
-[[nodiscard]] bool fit_to_protocol(Call& call, std::uint16_t protocol);
-
 }  // namespace cairn::kv::client

@@ -83,8 +83,7 @@ void Core::handle_silence(Link& link, Micros moment) {
   if (has_upload) return;
   // Only sending reveals a connection whose other end is gone, as after a reboot.
   const bool has_stayed = std::ranges::count(calls, &link, &Call::link) > 0;
-  if (has_stayed && moment >= link.heard_at() + 2 * options_.stall_timeout && link.protocol() > 1)
-    link.ping();
+  if (has_stayed && moment >= link.heard_at() + 2 * options_.stall_timeout) link.ping();
 }
 
 /// Only its newest attempt can refuse a write, because that may succeed where an older one did not.

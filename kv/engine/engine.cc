@@ -260,7 +260,7 @@ class EngineImpl final : public Engine {
 
   boost::system::result<std::unique_ptr<SnapshotSource>> backup(
       raft::GroupId group, const CutPoint* cut) const override {
-    return take_backup_source(*database_, schema_, label_.cluster(), group, cut);
+    return take_backup_source(*database_, label_.cluster(), group, cut);
   }
 
   std::shared_ptr<CutPoint> cut_at(raft::GroupId group, Revision revision) override {
@@ -272,7 +272,7 @@ class EngineImpl final : public Engine {
   }
 
   boost::system::result<FeatureLevel> backup_level(raft::GroupId group) const override {
-    return backup_level_of(*database_, schema_, group);
+    return level(group);
   }
 
   boost::system::result<std::unique_ptr<SnapshotSink>> install(

@@ -21,16 +21,6 @@ Error overloaded(const char* bound) {
   return e;
 }
 
-/// A client closes the connection on a code that its version does not have. The detail still says
-/// what is wrong.
-Errc code_known_to(std::uint16_t protocol, Errc code) {
-  const Errc last = protocol == 1   ? Errc::kUpgradePending
-                    : protocol == 2 ? Errc::kCancelled
-                    : protocol == 3 ? Errc::kQuotaExceeded
-                                    : kErrcLast;
-  return code > last ? Errc::kBadRequest : code;
-}
-
 }  // namespace
 
 DoorConnection::DoorConnection(DoorServer& server, std::uint64_t number)
@@ -76,8 +66,7 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
   client_ = header.from;
   const ClusterMap& map = server_->map();
   // A client that takes less than an answer may be could not be answered.
-  if (hello->protocol_min > kProtocolMax || hello->protocol_max < kProtocolMin ||
-      hello->frame_bytes_max < kAnswerFrameBytesMax) {
+  if (hello->protocol_min > kProtocolMax || hello->frame_bytes_max < kAnswerFrameBytesMax) {
     ++server_->metrics().frames_rejected["protocol"];
     return goodbye(Reason::kProtocol);
   }
@@ -99,7 +88,7 @@ void DoorConnection::on_hello(const net::FrameHeader& header, std::string_view p
       !server_->trusts_network() && net::is_stranger(stream_->socket(), stream_->tls()));
   const std::optional<Error> refusal = server_->refuses_hello_of(caller_);
   owes_map_ = map_hidden_ = refusal.has_value();
-  if (!refusal) answer.map = server_->map_for(protocol_);
+  if (!refusal) answer.map = server_->map();
   // Too many wrong tokens from one address are answered kOverloaded.
   if (refusal && (refusal->code == Errc::kUnauthenticated || refusal->code == Errc::kForbidden ||
                   refusal->code == Errc::kOverloaded))
@@ -115,6 +104,9 @@ void DoorConnection::on_request(std::string_view payload) {
   const char* refused = nullptr;
   if (!decode_request(payload, request, refused)) return reject("garbage");
   ++server_->metrics().requests[request.body.index()];
+  // An old client shows the text of a failure, but only one word of a refused hello.
+  if (protocol_ < kProtocolServedMin)
+    refused = "clients of 0.1.0 and 0.2.0 are not served: build the program with a newer library";
   if (refused != nullptr) {
     return send({request.id, Failure{Error(Errc::kBadRequest, refused), false, false, 0}});
   }
@@ -151,8 +143,7 @@ bool DoorConnection::may_open_session() {
   const Time now = net::ConnectionHost::now();
   if (epoch != sessions_opened_.map_epoch || now >= sessions_opened_.until)
     sessions_opened_ = {epoch, now + kCountedFor};
-  return ++sessions_opened_.count <=
-         2 * server_->map_for(protocol_).partitions.size() + kSessionsSpare;
+  return ++sessions_opened_.count <= 2 * server_->map().partitions.size() + kSessionsSpare;
 }
 
 std::stop_token DoorConnection::begin_wait(std::uint64_t request) {
@@ -201,8 +192,6 @@ void DoorConnection::answer(Reply reply, std::size_t request_bytes) {
   bytes_in_flight_ -= request_bytes;
   if (state_ == State::kClosed || state_ == State::kClosing) return;
   recharge();
-  if (auto* failure = std::get_if<Failure>(&reply.body))
-    failure->error.code = code_known_to(protocol_, failure->error.code);
   const bool read = std::holds_alternative<ReadResult>(reply.body) ||
                     std::holds_alternative<ScanResult>(reply.body);
   if (frame_bytes(reply) > kAnswerFrameBytesMax) {
@@ -227,7 +216,7 @@ void DoorConnection::say_map() {
   owes_map_ = stream_->unsent() > server_->limits().bytes_unsent_max;
   if (!owes_map_) owes_map_ = map_hidden_ = server_->hides_map_from(caller_).has_value();
   if (owes_map_) return;
-  encode(server_->map_for(protocol_), envelope(), stream_->out());
+  encode(server_->map(), envelope(), stream_->out());
   stream_->flush_soon();
 }
 

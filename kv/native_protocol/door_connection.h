@@ -25,7 +25,6 @@ class DoorConnection final : public net::HostedConnection,
 
   /// The connection keeps itself alive from here until it closes.
   void adopt(net::Socket socket, std::shared_ptr<net::TlsContext> tls);
-  [[nodiscard]] std::uint16_t protocol() const { return protocol_; }
   /// Returns who asks on this connection. Until its hello that is nobody, who has no rights.
   [[nodiscard]] const Caller& caller() const { return caller_; }
 

@@ -72,12 +72,7 @@ void DoorServer::refresh_map() {
   ClusterMap fresh = seams_.node().cluster_map();
   if (fresh == map_) return;
   map_ = std::move(fresh);
-  map_as_founded_ = as_founded(map_);
   host_->for_each([](net::HostedConnection& c) { static_cast<DoorConnection&>(c).say_map(); });
-}
-
-const ClusterMap& DoorServer::map_for(std::uint16_t protocol) const {
-  return protocol < kReshardingProtocol ? map_as_founded_ : map_;
 }
 
 // --- requests ----------------------------------------------------------------------------------
@@ -133,10 +128,7 @@ void DoorServer::begin_on_node(const Ticket& ticket, Request& request) {
   } else if (auto* scan = std::get_if<ScanOptions>(&request.body)) {
     node.scan(std::move(*scan), answer, who);
   } else if (const auto* open = std::get_if<OpenSession>(&request.body)) {
-    Command opening = open_session_command(open->client);
-    if (pending_[ticket.place].connection->protocol() < kReshardingProtocol)
-      opening.epoch = PartitionMap::kFoundingEpoch;
-    submit(ticket, std::move(opening), timeout, false);
+    submit(ticket, open_session_command(open->client), timeout, false);
   } else if (auto* step = std::get_if<RemovePrefix>(&request.body)) {
     step->options.timeout = timeout;
     step->options.explain = request.explain;
@@ -151,10 +143,6 @@ void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout t
   if (!request) return failed(ticket, request.error());
   Pending& pending = pending_[ticket.place];
   pending.partition = partition_for(*request, map_);
-  // Its reply would have no form that this client reads.
-  if (const std::uint16_t spoken = pending.connection->protocol();
-      spoken < kTaggedProtocol && wire_form_of(coded.bytes) == WireForm::kTagged)
-    return failed(ticket, Error(Errc::kBadRequest, "tagged requests need protocol version 4"));
   auto* const txn = std::get_if<Txn>(&*request);
   const bool numbered = coded.session.client != 0;
   if (numbered && txn == nullptr)
@@ -171,7 +159,7 @@ void DoorServer::begin_coded(const Ticket& ticket, const Coded& coded, Timeout t
     *stop = pending.connection->begin_wait(pending.id);
   const auto answer = [ticket](Result<kv::Reply> reply) {
     if (!reply) return ticket.server->failed(ticket, reply.error());
-    ticket.server->answered(ticket, Reply{0, ticket.server->coded_for(ticket, *reply)});
+    ticket.server->answered(ticket, Reply{0, Coded{encode_tagged(*reply)}});
   };
   seams_.node().request(std::move(*request), answer, caller_of(ticket));
 }
@@ -196,12 +184,6 @@ Failure DoorServer::failure_of(const Error& error, std::uint32_t partition) {
   Failure failure{error, false, false, 0};
   if (error.code == Errc::kNoLeader) failure.leader = seams_.node().leader_of_partition(partition);
   return failure;
-}
-
-Coded DoorServer::coded_for(const Ticket& ticket, const kv::Reply& reply) const {
-  const std::shared_ptr<DoorConnection>& connection = pending_[ticket.place].connection;
-  const bool older = connection && connection->protocol() < kTaggedProtocol;
-  return {older ? encode_positional(reply) : encode_tagged(reply)};
 }
 
 void DoorServer::answered(const Ticket& ticket, Reply reply) {
@@ -237,7 +219,7 @@ void DoorServer::answered_command(const Ticket& ticket, Result<Answer>&& answer,
   } else if (pending.command == CommandKind::kTxn) {
     Result<TxnResult> result = txn_result_of(*answer);
     if (!result) return failed(ticket, result.error());
-    reply.body = coded_for(ticket, std::move(*result));
+    reply.body = Coded{encode_tagged(kv::Reply(std::move(*result)))};
   }
   answered(ticket, std::move(reply));
 }

@@ -59,7 +59,6 @@ class DoorServer {
   [[nodiscard]] DoorMetrics& metrics() { return metrics_; }
   /// At most one of the host's rounds old.
   [[nodiscard]] const ClusterMap& map() const { return map_; }
-  [[nodiscard]] const ClusterMap& map_for(std::uint16_t protocol) const;
   /// Returns the gate's reason why this client may not see the map, if there is one.
   [[nodiscard]] std::optional<Error> hides_map_from(const Caller& who) {
     return seams_.node().refuse_inspection(who);
@@ -96,8 +95,6 @@ class DoorServer {
   void submit(const Ticket& ticket, Command&& command, Timeout timeout, bool explain);
   [[nodiscard]] Caller caller_of(const Ticket& ticket) const;
   Ticket enter(Pending pending);
-  /// Encodes a reply in the version that the client speaks.
-  [[nodiscard]] Coded coded_for(const Ticket& ticket, const kv::Reply& reply) const;
   void answered(const Ticket& ticket, Reply reply);
   void answered_command(const Ticket& ticket, Result<Answer>&& answer, TimingPtr timing);
   template <class T>
@@ -112,7 +109,7 @@ class DoorServer {
   std::uint64_t last_connection_ = 0;
   std::vector<Pending> pending_;
   std::vector<std::uint32_t> free_;
-  ClusterMap map_, map_as_founded_;
+  ClusterMap map_;
   DoorMetrics metrics_;
 };
 

@@ -474,19 +474,4 @@ ReadOptions* read_options_of(Request& request) {
   return const_cast<ReadOptions*>(read_options_of(std::as_const(request)));
 }
 
-std::uint16_t protocol_needed(const Request& request) {
-  const auto* const command = std::get_if<Command>(&request.body);
-  if (command != nullptr && std::ranges::any_of(command->operations, &Operation::keep_ttl))
-    return 7;
-  const auto* const scan = std::get_if<ScanOptions>(&request.body);
-  if (scan != nullptr && !scan->delimiter.empty()) return 6;
-  const auto* const step = std::get_if<RemovePrefix>(&request.body);
-  if (step != nullptr && has_bounds(step->options)) return 5;
-  bool first = std::holds_alternative<OpenSession>(request.body);
-  if (command != nullptr) first = !has_extras(*command);
-  if (const ReadOptions* read = read_options_of(request))
-    first = read->consistency <= Consistency::kEventual && !has_extras(*read);
-  return first && !request.explain ? 1 : 2;
-}
-
 }  // namespace cairn::kv::door

@@ -18,7 +18,10 @@
 
 namespace cairn::kv::door {
 
-inline constexpr std::uint16_t kProtocolMin = 1;
+/// A node serves the versions from kProtocolServedMin on, and a client needs kProtocolMin.
+inline constexpr std::uint16_t kProtocolServedMin = 4, kProtocolMin = 6;
+/// From this version on, a put may have `keep_ttl`.
+inline constexpr std::uint16_t kKeepTtlProtocol = 7;
 inline constexpr std::uint16_t kProtocolMax = 7;
 /// A whole answer: a page of 8 MiB and the item that went beyond it, with their keys.
 inline constexpr std::size_t kAnswerFrameBytesMax = net::kFrameBytesMax;
@@ -61,7 +64,7 @@ inline constexpr Reason kReasonLast = Reason::kOverflow;
 struct Goodbye {
   Reason reason = Reason::kGarbage;
   std::uint32_t retry_after_ms = 0;
-  std::uint16_t protocol_min = kProtocolMin;
+  std::uint16_t protocol_min = kProtocolServedMin;
   std::uint16_t protocol_max = kProtocolMax;
 };
 
@@ -108,8 +111,6 @@ struct Request {
 /// Returns the options of a get or a scan, else null.
 [[nodiscard]] const ReadOptions* read_options_of(const Request& request);
 [[nodiscard]] ReadOptions* read_options_of(Request& request);
-/// Returns the lowest version whose nodes understand all that the request asks.
-[[nodiscard]] std::uint16_t protocol_needed(const Request& request);
 
 struct Failure {
   Error error;

@@ -15,21 +15,6 @@ std::uint32_t partition_of_key(std::string_view key, const ClusterMap& map) {
 
 }  // namespace
 
-ClusterMap as_founded(const ClusterMap& map) {
-  const std::uint32_t count = map.founding_partitions;
-  if (count == 0) return map;
-  const PartitionMap& now = map.partition_map;
-  ClusterMap founded{
-      map.cluster_id, map.epoch, PartitionMap::founding(count, now.hash()), map.doors, {}};
-  for (std::uint32_t p = 0; p < count; ++p) {
-    founded.partitions.push_back(map.partitions[now.owner_of_position(partition_start(p, count))]);
-    // Put the epoch in the high bits: clients trust the highest term, and a new owner's may lag.
-    founded.partitions.back().term += std::uint64_t{now.epoch()} << 32;
-  }
-  founded.orders_writes = map.orders_writes;
-  return founded;
-}
-
 std::uint32_t partition_for(const Request& request, const ClusterMap& map) {
   if (const auto* command = std::get_if<Command>(&request.body)) {
     if (!command->operations.empty()) return partition_of_key(command->operations.front().key, map);

@@ -10,14 +10,6 @@
 
 namespace cairn::kv::door {
 
-/// Clients below this protocol version route by the initial map, and discard any other map.
-inline constexpr std::uint16_t kReshardingProtocol = 4;
-
-/// Returns the map for a client below kReshardingProtocol. Each initial partition gets the leader
-/// and the replicas of the present owner of its first keys. The node that the client asks forwards
-/// requests for the other keys.
-[[nodiscard]] ClusterMap as_founded(const ClusterMap& map);
-
 /// Both overloads return the request's partition, or 0 if it concerns no particular partition.
 [[nodiscard]] std::uint32_t partition_for(const Request& request, const ClusterMap& map);
 [[nodiscard]] std::uint32_t partition_for(const kv::Request& request, const ClusterMap& map);

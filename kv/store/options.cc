@@ -10,9 +10,9 @@
 
 #include "cairn/kv/option_ranges.h"
 #include "kv/cluster/placement/cluster_record.h"
-#include "kv/command/codec/feature_level.h"
 #include "kv/command/requests/open_ports.h"
 #include "kv/command/types/option_table.h"
+#include "kv/node/hosting/peers/feature_levels.h"
 #include "net/address.h"
 #include "net/ip_network.h"
 #include "net/wire/wire.h"
@@ -88,6 +88,10 @@ std::optional<Error> wrong_members(const Options& o) {
 }
 
 std::optional<Error> wrong_storage(const Options& o) {
+  if (o.feature_level != 0 && o.feature_level < kOldestPeerLevel)
+    return wrong("feature_level",
+                 "must be 0, or at least 10: remove it under the old version first, so that the "
+                 "level rises, or stop all nodes for the upgrade");
   if (o.storage != Storage::kDurable && (!o.peer.empty() || !o.cluster.empty()))
     return wrong("storage", "must be kDurable with peers, who rely on what a member has stored");
   if (o.stop_flush_wait.count() < 0 || o.stop_flush_wait > std::chrono::minutes{1})
@@ -104,10 +108,6 @@ std::optional<Error> wrong_storage(const Options& o) {
   }
   if (o.storage > Storage::kBackgroundSync)
     return wrong("storage", "must be kDurable, kMemory or kBackgroundSync");
-  // Refuse older feature levels: their releases would mistake the log's unsynced tail for damage.
-  if (o.storage == Storage::kBackgroundSync && o.feature_level != 0 &&
-      o.feature_level < kBackgroundSyncLevel)
-    return wrong("feature_level", "must be 0, or at least 6, with Storage::kBackgroundSync");
   if (o.storage_bytes_max != Options().storage_bytes_max)
     return wrong("storage_bytes_max", "needs Storage::kMemory");
   if (o.data_dir.empty()) return wrong("data_dir", "must not be empty");

@@ -101,12 +101,6 @@ class Package(unittest.TestCase):
                 module, "--types", "node", "--skipLibCheck", "common.cts", cwd=APP)
         self.assertEqual(run("node", APP / "common.cjs", url_of(self.cluster.nodes[0])), "true\n")
 
-    def test_TheReleasedNames_StillExist(self):
-        recorded = [shutil.copy(file, APP) for file in (HERE / "../released").glob("client_*.ts")]
-        self.assertTrue(recorded)
-        run(WORK / "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module",
-            "nodenext", "--types", "node", "--skipLibCheck", "--noEmit", *recorded, cwd=APP)
-
     def test_TheExamples_HaveRightTypes_AndRun(self):
         texts = examples(README, "ts", self.cluster)
         for number, text in enumerate(texts):

@@ -157,12 +157,9 @@ class Metrics(Case):
 
 
 class LongLeases(Case):
-    def test_a_lease_of_ten_years_waits_for_level_8_and_outlasts_a_restart(self):
-        self.start("--feature-level", "7")
+    def test_a_lease_of_ten_years_outlasts_a_restart(self):
+        self.start()
         too_large = "etcdserver: too large lease TTL"
-        self.assertEqual(self.node.call("lease/grant", TTL=30 * DAY + 1)["message"], too_large)
-        self.assertEqual(self.node.call("lease/grant", TTL=30 * DAY)["TTL"], str(30 * DAY))
-        self.restart()
         self.assertEqual(self.node.call("lease/grant", TTL=3653 * DAY + 1)["message"], too_large)
         leases = {ttl: self.node.call("lease/grant", TTL=ttl)["ID"]
                   for ttl in (90 * DAY, 3653 * DAY)}

@@ -1,5 +1,5 @@
-// Requests and their replies in both wire forms. With an odd first byte the rest is a reply. What
-// is taken must come back as it is when it is sent again, in each form that can hold it.
+// Requests in both wire forms, and replies. With an odd first byte the rest is a reply. What
+// is taken must come back as it is when it is sent again.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -18,13 +18,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     if (!reply) return 0;
     const std::string tagged = kv::encode_tagged(*reply);
     fuzz::require(kv::encode_tagged(kv::reply_from(tagged).value()) == tagged);
-    bool complete = false;
-    const std::string positional = kv::encode_positional(*reply, &complete);
-    fuzz::require(!complete || kv::encode_tagged(kv::reply_from(positional).value()) == tagged);
   } else if (const auto request = kv::request_from(bytes)) {
     const std::string tagged = kv::encode_tagged(*request);
-    for (const std::string& again : {tagged, kv::encode_for_peer(*request)})
-      fuzz::require(kv::encode_tagged(kv::request_from(again).value()) == tagged);
+    fuzz::require(kv::encode_tagged(kv::request_from(tagged).value()) == tagged);
   }
   return 0;
 }

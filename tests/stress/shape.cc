@@ -141,7 +141,7 @@ RunShape draw_run(std::uint64_t seed, std::size_t nodes) {
   const std::uint64_t item_bytes = (run.key_bytes_max + run.value_bytes_max) / 2 + 70;
   run.keys = std::clamp<std::size_t>(bytes / item_bytes / run.writers, 64, 100'000);
   run.partitions = dice.among<std::uint32_t>({1, 1, 2, 4});
-  run.feature_level = dice.one_in(5) ? 7 : 0;
+  run.feature_level = dice.one_in(5) ? 10 : 0;
   run.length = std::chrono::seconds{is_large ? 90 : 30};
   run.life_max = is_large ? milliseconds{60'000} : milliseconds{run.nodes == 1 ? 500 : 5'000};
   run.has_default_limits =

@@ -26,7 +26,6 @@ Settings with_etcd_history(Settings settings) {
 }
 
 std::optional<std::string> fit_to_etcd(const Settings& settings, kv::Options& store) {
-  constexpr std::uint32_t kEtcdFeatureLevel = 5;
   if (store.etcd.empty()) return std::nullopt;
   const std::string flag = settings.where("etcd");
   if (const auto built = http::etcd::Server::check_built(); !built)
@@ -36,8 +35,6 @@ std::optional<std::string> fit_to_etcd(const Settings& settings, kv::Options& st
   const bool is_new =
       std::filesystem::is_empty(port::native_path(store.data_dir), absent) || absent;
   if (store.partitions > 1 && is_new) return flag + ' ' + http::etcd::kNeedsOnePartition;
-  if (store.feature_level != 0 && store.feature_level < kEtcdFeatureLevel)
-    return flag + " needs feature level 5: leave out --feature-level";
   const Settings fitted = with_etcd_defaults(settings);
   store.value_bytes_max = fitted.number("value-bytes-max");
   store.watch_window = fitted.duration("watch-window");

@@ -4,7 +4,6 @@
 #include <cstdint>
 #include <string_view>
 
-#include "kv/command/codec/feature_level.h"
 #include "kv/command/util/count_text.h"
 #include "kv/store/host/audit_sinks.h"
 #include "tools/kvd/etcd.h"
@@ -31,7 +30,6 @@ struct UnusedFlags {
 std::vector<UnusedFlags> unused_flags(const Settings& settings) {
   const auto lacks = [&settings](const char* flag) { return settings.text(flag).empty(); };
   const std::string& audit = settings.text("audit-log");
-  const std::uint64_t level = settings.number("feature-level");
   return {
       {"client-", lacks("client"), "without --client"},
       {"peer-tls-", lacks("peer"), "without --peer"},
@@ -45,9 +43,6 @@ std::vector<UnusedFlags> unused_flags(const Settings& settings) {
        "with --audit-file-bytes-max 0"},
       {"history-bytes-max", lacks("etcd") && settings.duration("history").count() == 0,
        "unless --history or --etcd has turned history on"},
-      {"value-file-threshold",
-       level != 0 && level < kv::kValueFilesLevel && settings.number("value-file-threshold") != 0,
-       "below --feature-level 7"},
   };
 }
 

@@ -97,10 +97,7 @@ void serve_grant(const CallPtr& call, wire::LeaseGrantRequest&& request) {
                                .id = static_cast<kv::LeaseId>(request.id),
                                .ttl = ttl,
                                .timeout = call->timeout()};
-  call->next_step().request(grant, [call, ttl](const kv::Result<kv::Reply>& reply) {
-    // Below feature level 8, all members give the answer of the older ones.
-    if (!reply && reply.error().code == kv::Errc::kUpgradePending && ttl > kv::kTtlMax)
-      return call->finish(wire::errors::kLeaseTtlTooLarge);
+  call->next_step().request(grant, [call](const kv::Result<kv::Reply>& reply) {
     if (!call->check(reply)) return;
     const auto& lease = std::get<kv::Lease>(*reply);
     call->reply(wire::LeaseGrantResponse{.header = call->header(lease.revision),

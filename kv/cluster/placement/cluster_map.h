@@ -28,8 +28,6 @@ struct ClusterMap {
   PartitionMap partition_map;
   std::vector<Door> doors;            // of the nodes that have one, rising by node
   std::vector<Partition> partitions;  // one for each of the partition map
-  /// It is 0 as long as the map is the founding one. Only a node knows it.
-  std::uint32_t founding_partitions = 0;
   /// The cluster is at feature level 6, so a write may name a min_revision.
   bool orders_writes = false;
   friend bool operator==(const ClusterMap&, const ClusterMap&) = default;

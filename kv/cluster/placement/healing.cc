@@ -263,7 +263,7 @@ class Planner {
   /// Redirects the moves that are stuck at `node` to other nodes. There is no further delay, since
   /// the moves have waited long enough and abandoning them loses nothing.
   void consider_stuck(const ClusterNode& node) {
-    if (facts_.replace_after.count() == 0 || !facts_.level_reached ||
+    if (facts_.replace_after.count() == 0 ||
         std::ranges::count(facts_.groups, node.id, &GroupHealth::stuck) == 0)
       return;
     ClusterRecord next = Replacement(outlook_, node, Replacement::Scope::kStuckReplicas).record();
@@ -278,8 +278,6 @@ class Planner {
       return {node.id, kBlocked, "the metadata group has no majority"};
     Replacement replacement(outlook_, node, Replacement::Scope::kAllReplicas);
     if (!replacement.moves_any()) return {node.id, kBlocked, replacement.obstacle()};
-    if (!facts_.level_reached)
-      return {node.id, kBlocked, "the cluster has not reached feature level 6"};
     Prospect prospect{node.id, kWaiting};
     prospect.due_in =
         std::max(facts_.replace_after - outlook_.health(node.id).for_time, milliseconds{0});

@@ -37,7 +37,6 @@ struct GroupHealth {
 /// The cluster as one node sees it, with an entry for each node and each group of the record.
 struct HealingFacts {
   std::chrono::milliseconds replace_after{0};  // 0: off
-  bool level_reached = true;                   // whether kHealingLevel is in force
   std::map<NodeNumber, NodeHealth> nodes{};
   std::vector<GroupHealth> groups{};
 };

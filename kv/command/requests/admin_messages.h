@@ -28,29 +28,23 @@ struct PartitionsRequest {
 };
 
 /// Encodes and decodes `Asked`: RejoinRequest, PartitionsRequest, or a <cairn/kv/members.h> request
-/// that a peer decides. Decoders read either wire form, and fail as request_from() does.
+/// that a peer decides. decode() reads either wire form. Both decoders fail as request_from() does.
 template <class Asked>
 struct AdminCodec {
   using Answer = typename Asked::Reply;
 
-  /// Fails with kUpgradePending if the form cannot hold the request. The request's timeout is left
-  /// out, because a peer request has a deadline of its own.
-  [[nodiscard]] static Result<std::string> encode(Asked asked, WireForm form);
+  /// The request's timeout is left out, because a peer request has a deadline of its own.
+  [[nodiscard]] static std::string encode(Asked asked);
   [[nodiscard]] static Result<Asked> decode(std::string_view bytes);
-  /// Encodes a reply, omitting the fields that `form` cannot represent.
-  [[nodiscard]] static std::string encode_reply(const Answer& reply, WireForm form);
+  [[nodiscard]] static std::string encode_reply(const Answer& reply);
   [[nodiscard]] static Result<Answer> decode_reply(std::string_view bytes);
 };
 
-[[nodiscard]] WireForm admin_form_of(std::string_view bytes);
-
-/// Returns a callback that gives `done` the reply in the form in which `request` came.
+/// Returns a callback that gives `done` the encoded reply.
 template <class Asked>
-[[nodiscard]] Callback<typename Asked::Reply> encoding_reply(std::string_view request,
-                                                             Callback<std::string> done) {
-  return [form = admin_form_of(request),
-          done = std::move(done)](const Result<typename Asked::Reply>& reply) {
-    reply ? done(AdminCodec<Asked>::encode_reply(*reply, form)) : done(reply.error());
+[[nodiscard]] Callback<typename Asked::Reply> encoding_reply(Callback<std::string> done) {
+  return [done = std::move(done)](const Result<typename Asked::Reply>& reply) {
+    reply ? done(AdminCodec<Asked>::encode_reply(*reply)) : done(reply.error());
   };
 }
 

@@ -95,7 +95,6 @@ struct RequestTraits<AuthRequest> {
   static constexpr const char* kName = "auth";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kAccessProtocol; }
   static Effect effect(const Asked& x) {
     return is_change(x.action) ? Effect::kEachTime : Effect::kNone;
   }

@@ -24,20 +24,13 @@ template <WireForm Form, class Message>
 constexpr std::size_t kKindsIn =
     Form == WireForm::kTagged ? std::variant_size_v<Message> : kPositionalKinds;
 
-template <WireForm Form, class Message, std::size_t... Kinds>
-std::string write_kind(const Message& message, bool* complete, std::index_sequence<Kinds...>) {
-  wire_form::Writer<Form> writer(std::same_as<Message, Reply>);
-  if (Form == WireForm::kTagged) writer.write(static_cast<std::uint8_t>(kTaggedMark));
+template <class Message>
+std::string write_message(const Message& message) {
+  wire_form::Writer writer(std::same_as<Message, Reply>);
+  writer.write(static_cast<std::uint8_t>(kTaggedMark));
   writer.write(static_cast<std::uint8_t>(message.index()));
-  const bool known =
-      ((message.index() == Kinds && (writer.write(std::get<Kinds>(message)), true)) || ...);
-  if (complete != nullptr) *complete = known && writer.complete();
+  std::visit([&writer](const auto& one) { writer.write(one); }, message);
   return writer.finish();
-}
-
-template <WireForm Form, class Message>
-std::string write_message(const Message& message, bool* complete = nullptr) {
-  return write_kind<Form>(message, complete, std::make_index_sequence<kKindsIn<Form, Message>>());
 }
 
 template <class Message, class Reader, std::size_t... Kinds>
@@ -65,48 +58,24 @@ Result<Message> read_message(std::string_view bytes) {
   return message;
 }
 
-template <class Message>
-Result<Message> message_from(std::string_view bytes) {
-  return wire_form_of(bytes) == WireForm::kTagged
-             ? read_message<WireForm::kTagged, Message>(bytes.substr(1))
-             : read_message<WireForm::kPositional, Message>(bytes);
-}
-
 }  // namespace
 
-WireForm wire_form_of(std::string_view bytes) {
-  return bytes.starts_with(kTaggedMark) ? WireForm::kTagged : WireForm::kPositional;
-}
-
 std::string encode_tagged(const Request& request) {
-  return write_message<WireForm::kTagged>(request);
+  return write_message(request);
 }
 
 std::string encode_tagged(const Reply& reply) {
-  return write_message<WireForm::kTagged>(reply);
-}
-
-std::optional<std::string> encode_positional(const Request& request) {
-  bool complete = false;
-  std::string bytes = write_message<WireForm::kPositional>(request, &complete);
-  return complete ? std::optional(std::move(bytes)) : std::nullopt;
-}
-
-std::string encode_positional(const Reply& reply, bool* complete) {
-  return write_message<WireForm::kPositional>(reply, complete);
-}
-
-std::string encode_for_peer(const Request& request) {
-  std::optional<std::string> bytes = encode_positional(request);
-  return bytes ? std::move(*bytes) : encode_tagged(request);
+  return write_message(reply);
 }
 
 Result<Request> request_from(std::string_view bytes) {
-  return message_from<Request>(bytes);
+  if (!bytes.starts_with(kTaggedMark)) return read_message<WireForm::kPositional, Request>(bytes);
+  return read_message<WireForm::kTagged, Request>(bytes.substr(1));
 }
 
 Result<Reply> reply_from(std::string_view bytes) {
-  return message_from<Reply>(bytes);
+  if (!bytes.starts_with(kTaggedMark)) return Error(Errc::kBadRequest, "the answer cannot be read");
+  return read_message<WireForm::kTagged, Reply>(bytes.substr(1));
 }
 
 }  // namespace cairn::kv

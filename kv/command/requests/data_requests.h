@@ -77,7 +77,6 @@ struct RequestTraits<EventsRequest> {
   static constexpr const char* kName = "events";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kRequestsProtocol; }
   static Effect effect(const Asked& /*x*/) { return Effect::kNone; }
   static RoutingKey routing_key(const Asked& x) {
     if (!x.watch.key.empty()) return RoutingKey::of_key(x.watch.key);
@@ -143,15 +142,13 @@ struct FieldList<HistoryState> : FieldListOf<HistoryState, 5> {
 template <>
 struct RequestTraits<HistoryRequest> {
   using Asked = HistoryRequest;
-  static bool of_fifth_level(const Asked& x) { return x.compact != 0 || x.serves_etcd.has_value(); }
-  static bool changes(const Asked& x) { return x.change || of_fifth_level(x); }
+  static bool changes(const Asked& x) {
+    return x.change || x.compact != 0 || x.serves_etcd.has_value();
+  }
 
   static constexpr const char* kName = "history";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& x) {
-    return of_fifth_level(x) ? kTaggedProtocol : kRequestsProtocol;
-  }
   static Effect effect(const Asked& x) { return changes(x) ? Effect::kEachTime : Effect::kNone; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }
@@ -211,7 +208,6 @@ struct RequestTraits<UsageRequest> {
   static constexpr const char* kName = "usage";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kRequestsProtocol; }
   static Effect effect(const Asked& /*x*/) { return Effect::kNone; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static Lane lane(const Asked& /*x*/) { return Lane::kData; }
@@ -273,7 +269,6 @@ struct RequestTraits<QuotaRequest> {
   static constexpr const char* kName = "quota";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kAccessProtocol; }
   static Effect effect(const Asked& x) {
     return x.action == Action::kList ? Effect::kNone : Effect::kEachTime;
   }

@@ -31,7 +31,6 @@ concept DescribesRequest = requires(const Asked& asked, const typename Asked::Re
   { Traits::kName } -> std::convertible_to<const char*>;
   { Traits::kSubject } -> std::convertible_to<Subject>;
   { Traits::kJobTimeout } -> std::convertible_to<std::chrono::milliseconds>;
-  { Traits::first_protocol(asked) } -> std::same_as<std::uint16_t>;
   { Traits::effect(asked) } -> std::same_as<Effect>;
   { Traits::routing_key(asked) } -> std::same_as<RoutingKey>;
   { Traits::lane(asked) } -> std::same_as<Lane>;
@@ -52,7 +51,6 @@ concept Described = DescribesRequest<RequestTraits<Asked>, Asked> && HasFieldLis
 template <class Call>
 struct AdminTraits {
   using Asked = Call;
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kTaggedProtocol; }
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }
   static std::chrono::milliseconds wait(const Asked& /*x*/) { return {}; }
   static std::uint64_t bytes(const Asked& /*x*/) { return 0; }

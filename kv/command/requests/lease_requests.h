@@ -53,7 +53,6 @@ struct RequestTraits<LeaseRequest> {
   static constexpr const char* kName = "lease";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kRequestsProtocol; }
   /// Safe to repeat: a repeat renews or ends the same lease again, and a second grant just expires.
   static Effect effect(const Asked& x) {
     if (x.action == Action::kGrant && x.id != 0 && x.idempotency_key.empty())
@@ -146,7 +145,6 @@ struct RequestTraits<LockRequest> {
   static constexpr const char* kName = "lock";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kRequestsProtocol; }
   /// Safe to repeat: a repeat renews or ends the same lock again, and a client gives each
   /// acquisition an idempotency key.
   static Effect effect(const Asked& x) {
@@ -214,7 +212,6 @@ struct RequestTraits<LeaseListRequest> {
   static constexpr const char* kName = "leases";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kTaggedProtocol; }
   static Effect effect(const Asked& /*x*/) { return Effect::kNone; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }
@@ -258,7 +255,6 @@ struct RequestTraits<LockListRequest> {
   static constexpr const char* kName = "locks";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kTaggedProtocol; }
   static Effect effect(const Asked& /*x*/) { return Effect::kNone; }
   static RoutingKey routing_key(const Asked& /*x*/) { return {}; }
   static Lane lane(const Asked& /*x*/) { return Lane::kControl; }

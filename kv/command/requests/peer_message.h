@@ -12,7 +12,7 @@ namespace cairn::kv {
 
 template <HasFieldList T>
 [[nodiscard]] std::string encode_peer_message(const T& message, bool is_reply = false) {
-  wire_form::Writer<WireForm::kTagged> writer(is_reply);
+  wire_form::Writer writer(is_reply);
   writer.write(message);
   return writer.finish();
 }

@@ -65,7 +65,6 @@ struct RequestTraits<RangeRead> {
   static constexpr const char* kName = "range";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kTaggedProtocol; }
   static RoutingKey routing_key(const Asked& /*x*/) {
     return {.kind = RoutingKey::Kind::kPartition};
   }
@@ -148,7 +147,6 @@ struct RequestTraits<RangeTxn> {
   static constexpr const char* kName = "range_txn";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& /*x*/) { return kTaggedProtocol; }
   static RoutingKey routing_key(const Asked& /*x*/) {
     return {.kind = RoutingKey::Kind::kPartition};
   }

@@ -163,7 +163,7 @@ std::optional<Error> check_range_txn(const RangeTxn& txn, const RangeLimits& lim
 }
 
 Command range_txn_command(const RangeTxn& txn) {
-  wire_form::Writer<WireForm::kTagged> writer(false);
+  wire_form::Writer writer(false);
   writer.write(measure(txn).bytes_put != 0);
   writer.write(txn.conditions);
   writer.write(txn.then);
@@ -190,7 +190,7 @@ std::optional<RangeTxn> range_txn_of(const Command& command) {
 }
 
 std::string encode_range_results(const RangeTxnResult& result) {
-  wire_form::Writer<WireForm::kTagged> writer(true);
+  wire_form::Writer writer(true);
   writer.write(result.succeeded);
   writer.write(result.results);
   return writer.finish();

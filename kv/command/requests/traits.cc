@@ -60,10 +60,6 @@ PolicyCheck policy_check_of(const Request& request) {
   return with_traits(request, [](auto traits, auto& x) { return traits.policy_check(x); });
 }
 
-std::uint16_t first_protocol_of(const Request& request) {
-  return with_traits(request, [](auto traits, auto& x) { return traits.first_protocol(x); });
-}
-
 bool list_needs(const Request& request, NeedList& needs) {
   return with_traits(request, [&needs](auto traits, auto& x) { return traits.needs(x, needs); });
 }

@@ -56,12 +56,6 @@ struct RoutingKey {
   }
 };
 
-/// Versions of the native protocol. The last has the tagged wire form, so new requests and fields
-/// need no further version.
-inline constexpr std::uint16_t kRequestsProtocol = 2, kAccessProtocol = 3, kTaggedProtocol = 4;
-/// From this version on, a put may have `keep_ttl`.
-inline constexpr std::uint16_t kKeepTtlProtocol = 7;
-
 /// Returns the request's name, such as "txn", as shown in lists of slow requests.
 [[nodiscard]] const char* name_of(const Request& request);
 [[nodiscard]] Subject subject_of(const Request& request);
@@ -71,8 +65,6 @@ inline constexpr std::uint16_t kKeepTtlProtocol = 7;
 [[nodiscard]] RoutingKey routing_key_of(const Request& request);
 [[nodiscard]] Lane lane_of(const Request& request);
 [[nodiscard]] PolicyCheck policy_check_of(const Request& request);
-/// Returns the lowest version of the native protocol whose nodes know what the request means.
-[[nodiscard]] std::uint16_t first_protocol_of(const Request& request);
 /// Adds the rights that the request needs to `needs`. Returns false if no right allows the request.
 [[nodiscard]] bool list_needs(const Request& request, NeedList& needs);
 void add_audit_acts(const Request& request, AuditRecord& record);

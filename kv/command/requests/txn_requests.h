@@ -118,10 +118,6 @@ struct RequestTraits<Txn> {
   static constexpr const char* kName = "txn";
   static constexpr Subject kSubject = Subject::kData;
   static constexpr std::chrono::milliseconds kJobTimeout{0};
-  static std::uint16_t first_protocol(const Asked& x) {
-    if (has_put_keeping_ttl(x)) return kKeepTtlProtocol;
-    return needs_fifth_level(x) ? kTaggedProtocol : kRequestsProtocol;
-  }
   static Effect effect(const Asked& x) {
     for (const auto* branch : {&x.then, &x.otherwise})
       for (const TxnOp& op : *branch)

@@ -1,4 +1,4 @@
-// Writes and reads any struct that has a FieldList, in both wire forms (README.md).
+// Writes any struct that has a FieldList in the tagged form, and reads both forms (README.md).
 #pragma once
 
 #include <algorithm>
@@ -20,6 +20,15 @@
 #include "kv/command/requests/codec.h"
 #include "kv/command/requests/fields.h"
 #include "kv/command/util/bytes.h"
+
+namespace cairn::kv {
+
+enum class WireForm : std::uint8_t {
+  kTagged,      // numbered fields
+  kPositional,  // what peers of 0.8.0 and 0.9.0 may send; it takes no new fields
+};
+
+}  // namespace cairn::kv
 
 namespace cairn::kv::wire_form {
 
@@ -69,11 +78,8 @@ inline std::string_view text_of(const Secret& secret) {
   return secret.reveal();
 }
 
-template <WireForm Form>
 class Writer {
  public:
-  static constexpr bool kTagged = Form == WireForm::kTagged;
-
   explicit Writer(bool is_reply) : is_reply_(is_reply), out_(kFirstRoom, '\0') {}
 
   template <class T>
@@ -82,14 +88,8 @@ class Writer {
   }
   template <class T>
   void operator()(unsigned number, std::string_view /*name*/, const T& field, FieldStyle how = {}) {
-    if constexpr (kTagged) {
-      const bool skippable = is_reply_ ? !how.has(style::kCritical) : how.has(style::kHint);
-      tagged(number << kNumberShift | (skippable ? kSkippable : 0), field);
-    } else if (number <= positional_) {
-      write(field);
-    } else if (!how.has(style::kHint) && is_set(field)) {
-      complete_ = false;
-    }
+    const bool skippable = is_reply_ ? !how.has(style::kCritical) : how.has(style::kHint);
+    tagged(number << kNumberShift | (skippable ? kSkippable : 0), field);
   }
   template <class T>
   void json(std::string_view /*name*/, const T& /*value*/, FieldStyle /*how*/ = {}) {}
@@ -100,26 +100,16 @@ class Writer {
       integer(integer_of(value));
     } else if constexpr (Text<T>) {
       text(text_of(value));
-    } else if constexpr (Optional<T>) {
-      static_assert(!kTagged, "the tagged form has no list of optional values");
-      write(static_cast<bool>(value));
-      if (value) write(*value);
     } else if constexpr (List<T>) {
-      const auto count = static_cast<std::uint32_t>(value.size());
-      kTagged ? varint(std::uint64_t{count} << 2 | kTypeOf<typename T::value_type>)
-              : integer(count);
+      varint(std::uint64_t{static_cast<std::uint32_t>(value.size())} << 2 |
+             kTypeOf<typename T::value_type>);
       for (const auto& element : value) write(element);
     } else {
-      const unsigned outer = std::exchange(positional_, FieldList<T>::kPositional);
       FieldList<T>::list(*this, value);
-      positional_ = outer;
-      if (kTagged) varint(0);
+      varint(0);
     }
   }
 
-  /// Says whether the wire form could represent every field that is set.
-  [[nodiscard]] bool complete() const { return complete_; }
-  [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] std::string finish() {
     out_.resize(size_);
     return std::move(out_);
@@ -130,17 +120,10 @@ class Writer {
 
   template <class T>
   static bool is_set(const T& field) {
-    if constexpr (Number<T>) {
+    if constexpr (Number<T>)
       return integer_of(field) != 0;
-    } else if constexpr (Optional<T>) {
-      return static_cast<bool>(field);
-    } else if constexpr (Text<T> || List<T>) {
+    else
       return !field.empty();
-    } else {
-      Writer<WireForm::kTagged> probe(false);
-      probe.write(field);
-      return probe.size() > 1;
-    }
   }
 
   template <class T>
@@ -164,10 +147,7 @@ class Writer {
   template <std::integral T>
   void integer(T n) {
     const auto bits = static_cast<std::make_unsigned_t<T>>(n);
-    if constexpr (!kTagged) {
-      store_le(bits, room(sizeof(T)));
-      size_ += sizeof(T);
-    } else if constexpr (std::is_signed_v<T>) {
+    if constexpr (std::is_signed_v<T>) {
       varint(n < 0 ? ~(std::uint64_t{bits} << 1) : std::uint64_t{bits} << 1);
     } else {
       varint(bits);
@@ -193,8 +173,6 @@ class Writer {
   const bool is_reply_;
   std::string out_;
   std::size_t size_ = 0;
-  unsigned positional_ = 0;
-  bool complete_ = true;
 };
 
 /// Decodes untrusted bytes. After the first error, every value read is zero or empty.

@@ -1,24 +1,20 @@
-// A backup is written at the lowest feature level that its records need, so that older versions
-// read it for as long as they can. A restored cluster raises its level by itself.
+// A backup is a snapshot of a group, without the records of the backup schedule.
 #pragma once
 
 #include <cstdint>
 #include <memory>
 
 #include "kv/command/codec/feature_level.h"
-#include "kv/engine/core/schema.h"
 #include "kv/engine/engine.h"
 #include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 
-/// Returns the lowest level that can hold a group's records, leaving out the dispensable ones.
-[[nodiscard]] EngineResult<FeatureLevel> backup_level_of(const Database& database,
-                                                         const Schema& schema, raft::GroupId group);
+/// The newest level that has changed the state. A backup names no higher one, so that every version
+/// which knows all its records restores it. A restored cluster raises its level by itself.
+inline constexpr FeatureLevel kBackupLevel = kTenthLevel;
 
-/// Returns a snapshot of the group, encoded at the level that backup_level_of() gives.
 [[nodiscard]] EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(
-    const Database& database, const Schema& schema, std::uint64_t cluster, raft::GroupId group,
-    const CutPoint* cut);
+    const Database& database, std::uint64_t cluster, raft::GroupId group, const CutPoint* cut);
 
 }  // namespace cairn::kv

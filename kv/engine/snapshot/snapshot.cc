@@ -15,9 +15,12 @@ EngineResult<std::unique_ptr<SnapshotSource>> GroupSnapshot::take(const Database
 
 std::unique_ptr<SnapshotSource> GroupSnapshot::at(const Database& database, const Moment& moment,
                                                   std::uint64_t cluster, raft::GroupId group,
-                                                  const GroupRecord& record) {
-  return std::unique_ptr<SnapshotSource>(
+                                                  const GroupRecord& record,
+                                                  bool (*omits)(std::string_view key)) {
+  std::unique_ptr<GroupSnapshot> snapshot(
       new GroupSnapshot(database, moment, cluster, group, record));
+  snapshot->omits_ = omits;
+  return snapshot;
 }
 
 GroupSnapshot::GroupSnapshot(const Database& database, const Moment& moment, std::uint64_t cluster,
@@ -30,8 +33,9 @@ GroupSnapshot::GroupSnapshot(const Database& database, const Moment& moment, std
 
 boost::system::result<std::optional<std::string>> GroupSnapshot::next(std::size_t bytes_max) {
   if (ended_) return std::optional<std::string>();
-  for (bool any = false; cursor_.valid(); cursor_.next(), any = true) {
+  for (bool any = false; cursor_.valid(); cursor_.next()) {
     const std::string_view key = cursor_.key();
+    if (omits_ != nullptr && omits_(key)) continue;
     const std::string_view value = cursor_.value();
     // An entry that is larger than a chunk gets a chunk of its own.
     if (any && writer_.bytes() + key.size() + value.size() > bytes_max) {
@@ -40,6 +44,7 @@ boost::system::result<std::optional<std::string>> GroupSnapshot::next(std::size_
     digest_.add(key, value);
     writer_.add(key, value);
     ++entries_;
+    any = true;
   }
   if (auto done = cursor_.status(); !done) return done.error();
   ended_ = true;

@@ -170,7 +170,7 @@ void PolicyCopy::tell_peers(std::function<void()> done) {
 // --- confirming --------------------------------------------------------------------------------
 
 void PolicyCopy::confirm(std::function<void()> done) {
-  if (!needs_.life.works() || !needs_.may_exist || unconfirmed_.size() >= kPolicyWaitersMax) {
+  if (!needs_.life.works() || unconfirmed_.size() >= kPolicyWaitersMax) {
     look();
     return done();
   }
@@ -239,7 +239,7 @@ void PolicyCopy::tick() {
   }
   if (applied > std::exchange(flushed_, applied)) needs_.data.flush_engine([](bool) {});
   // Also ask a peer: the replicas here may lag, or there may be none.
-  if (needs_.may_exist && (policy_->enabled || !holds_partition)) ask(next_peer(), [] {});
+  if (policy_->enabled || !holds_partition) ask(next_peer(), [] {});
 }
 
 }  // namespace cairn::kv

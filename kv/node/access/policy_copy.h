@@ -40,8 +40,6 @@ class PolicyCopy {
     LocalData& data;
     PeerCalls& peers;
     Reads& reads;
-    /// Whether this node supports kAccessLevel. If not, its cluster has no policy to ask for.
-    bool may_exist = true;
   };
   /// Stands for every partition that has a replica here.
   static constexpr raft::GroupId kAllGroups = kMetadataGroup;

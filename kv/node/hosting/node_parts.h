@@ -113,8 +113,8 @@ struct NodeParts {
                          std::bind_front(&NodeDirectory::change_identity, &directory), log_hooks());
   LogArchive archive{runtime, storage};
   MemberPositions positions{runtime, storage, replicas, links, requests};
-  RaftDriver driver{life,        runtime, ticker, storage, replicas, links,
-                    round_trips, outbox,  gossip, archive, positions};
+  RaftDriver driver{life,        runtime, ticker, storage, replicas,  links,
+                    round_trips, outbox,  gossip, archive, positions, levels};
   MergeMonitor merges{runtime, disk, storage, replicas, links, requests, router};
   Upkeep upkeep{life,     runtime, membership, disk,      storage, disk_monitor,
                 replicas, outbox,  archive,    positions, merges};
@@ -130,12 +130,12 @@ struct NodeParts {
   LeaderTransfers transfers{runtime, membership, routes.map(), replicas, links, states};
   AdminService admin_service{life,    membership, routes,  replicas, links, gossip, replica_manager,
                              records, transfers,  runtime, directory};
-  AdminCalls admin{runtime,  life,   membership, routes.map(), replicas,
-                   requests, router, levels,     admin_service};
+  AdminCalls admin{runtime,  life,     membership, routes.map(),
+                   replicas, requests, router,     admin_service};
   LeaderBalance balance{runtime,      ticker,   membership, routes.map(), replicas, links,
                         link_monitor, requests, gossip,     driver,       admin};
   Reconciler reconciler{runtime, membership, gossip, outbox, replica_manager, records, balance};
-  Healer healer{runtime, membership, stalls, links, gossip, levels, records, balance};
+  Healer healer{runtime, membership, stalls, links, gossip, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
   Suspension suspension{life, runtime, refusals, directory, links};
   PeerAdmission admission{life,    runtime,  membership, refusals, directory,

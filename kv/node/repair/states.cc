@@ -37,7 +37,7 @@ bool States::serve(NodeNumber from, RequestKind kind, std::string_view body, Mic
   }
   const auto wish = AdminCodec<StateComparison>::decode(body);
   if (wish ? wish->node != self_ : wish.error().code != Errc::kUpgradePending) return false;
-  wish ? compare_here(*wish, encoding_reply<StateComparison>(body, done)) : done(wish.error());
+  wish ? compare_here(*wish, encoding_reply<StateComparison>(done)) : done(wish.error());
   return true;
 }
 
@@ -220,17 +220,16 @@ void States::counted(raft::GroupId group, const StateView& moment, const StateBu
 
 // --- comparing key by key -----------------------------------------------------------------------
 
-void States::compare(const StateComparison& wish, WireForm form, Callback<StateReport> done) {
+void States::compare(const StateComparison& wish, Callback<StateReport> done) {
   const Micros deadline = runtime_.now() + wish.timeout.or_else(kCompareTimeout);
   if (wish.node == self_) {
     const auto id = callers_.add(deadline, {std::move(done)});
     return compare_here(wish, [this, id](const auto& report) { callers_.answer(id, report); });
   }
-  const Result<std::string> asked = AdminCodec<StateComparison>::encode(wish, form);
-  if (!asked) return done(asked.error());
   const std::string who = "node " + std::to_string(wish.node);
   const bool sent = peers_.try_request(
-      wish.node, net::Channel::kControl, RequestKind::kCompare, *asked, deadline,
+      wish.node, net::Channel::kControl, RequestKind::kCompare,
+      AdminCodec<StateComparison>::encode(wish), deadline,
       [who, done](std::optional<RpcReply> reply) {
         if (const auto* refusal = reply ? std::get_if<Refusal>(&*reply) : nullptr)
           return done(refusal->error);

@@ -50,7 +50,7 @@ class States {
   bool serve(NodeNumber from, RequestKind kind, std::string_view body, Micros deadline,
              const Callback<std::string>& done);
   /// A replica, here or elsewhere, with its leader's, key by key.
-  void compare(const StateComparison& wish, WireForm form, Callback<StateReport> done);
+  void compare(const StateComparison& wish, Callback<StateReport> done);
 
   /// The scrubber has counted a group's records: by this they are not what the hash of that moment
   /// says.

@@ -317,11 +317,9 @@ void survey_cluster(Services& parts, std::chrono::milliseconds timeout,
   views->waiting = asked.size();
   const Micros deadline =
       parts.ticker.deadline_of(timeout.count() > 0 ? timeout : kPeerViewsTimeout);
-  const WireForm form = parts.levels.peer_form();
   for (const auto& [node, partitions] : asked)
     parts.requests.request(node, net::Channel::kControl, RequestKind::kPartitions,
-                           AdminCodec<PartitionsRequest>::encode({partitions}, form).value(),
-                           deadline,
+                           AdminCodec<PartitionsRequest>::encode({partitions}), deadline,
                            [views](const std::optional<RpcReply>& reply) { views->heard(reply); });
 }
 
@@ -355,16 +353,15 @@ ClusterMap report_map(const Services& parts) {
   map.epoch = record.epoch;
   map.partition_map = parts.routes.map();
   if (parts.routes.epoch() != PartitionMap::kFoundingEpoch)
-    map.founding_partitions = record.partitions();
-  for (const ClusterNode& node : record.nodes) {
-    const auto facts = parts.links.all().find(node.id);
-    std::string address;
-    if (node.id == parts.runtime.self())
-      address = parts.runtime.options().client;
-    else if (facts != parts.links.all().end())
-      address = facts->second.client;
-    if (!address.empty()) map.doors.push_back({node.id, std::move(address)});
-  }
+    for (const ClusterNode& node : record.nodes) {
+      const auto facts = parts.links.all().find(node.id);
+      std::string address;
+      if (node.id == parts.runtime.self())
+        address = parts.runtime.options().client;
+      else if (facts != parts.links.all().end())
+        address = facts->second.client;
+      if (!address.empty()) map.doors.push_back({node.id, std::move(address)});
+    }
   map.partitions.reserve(parts.routes.partitions());
   for (std::uint32_t p = 0; p < parts.routes.partitions(); ++p) {
     const raft::GroupId group = parts.routes.map().group_of_partition(p);

@@ -353,9 +353,6 @@ void Node::catch_up(Revision written, Timeout timeout, std::function<void()> don
   if (!parts_->life.serves_reads() || parts_->routes.partitions() == 0) return done();
   const raft::GroupId group = parts_->routes.map().group_of_partition(0);
   if (!parts_->reads.reads_here(group, {})) return done();
-  // Ask for a read index: an older leader would report the commit only with its next heartbeat.
-  if (!orders_writes())
-    return await_read_index(group, timeout, [done = std::move(done)](bool /*reached*/) { done(); });
   await_revision(*parts_, group, written, parts_->ticker.deadline_of(timeout), std::move(done));
 }
 
@@ -400,12 +397,8 @@ NodeStatus Node::status(Caller who) const {
 
 ClusterMap Node::cluster_map() const {
   ClusterMap map = report_map(*parts_);
-  map.orders_writes = orders_writes();
+  map.orders_writes = true;
   return map;
-}
-
-bool Node::orders_writes() const {
-  return parts_->named_revisions.orders_writes();
 }
 
 std::uint64_t Node::date_ms() const {

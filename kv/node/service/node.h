@@ -138,8 +138,6 @@ class Node {
   /// Returns the cluster map without checking rights. The native protocol's server shares one map
   /// among all its clients, and calls may_inspect() for each client.
   [[nodiscard]] ClusterMap cluster_map() const;
-  /// Says whether a write may name a min_revision.
-  [[nodiscard]] bool orders_writes() const;
   /// Returns the wall-clock time that the cluster agrees on, in milliseconds since 1970.
   [[nodiscard]] std::uint64_t date_ms() const;
   /// Returns the partition's leader, or 0 if this node knows none.

@@ -137,16 +137,6 @@ bool serve_finish_list(Services& parts, const PeerRequest& asked) {
   return true;
 }
 
-/// Encodes a reply in the form of its request, or in the tagged form if its newer fields need that
-/// and every peer reads it, which holds from level 5 on.
-std::string encode_relayed_reply(const Services& parts, const Reply& reply, WireForm asked_in) {
-  if (asked_in == WireForm::kTagged) return encode_tagged(reply);
-  bool complete = false;
-  std::string bytes = encode_positional(reply, &complete);
-  if (!complete && parts.levels.peer_form() == WireForm::kTagged) return encode_tagged(reply);
-  return bytes;
-}
-
 bool serve_relayed(Services& parts, const PeerRequest& asked) {
   std::string_view body = asked.body;
   std::optional<PollTerms> terms;
@@ -165,13 +155,11 @@ bool serve_relayed(Services& parts, const PeerRequest& asked) {
   if (!may_have_events && !can_read(parts, relayed->group)) return false;
   if (turned_away(parts, asked, {.kind = Intent::Kind::kRequest, .request = &relayed->request}))
     return true;
-  const WireForm form = relayed->form;
-  const auto answered = [&parts, form, group = relayed->group,
+  const auto answered = [&parts, group = relayed->group,
                          reply = asked.reply](const Result<Reply>& answer) {
     if (!answer) return reply(Refusal{answer.error()});
     const auto engine = parts.storage.shared_engine();
-    reply(AdminReply{encode_relayed_reply(parts, *answer, form),
-                     engine ? epoch_of(engine->ownership(group)) : 0});
+    reply(AdminReply{encode_tagged(*answer), engine ? epoch_of(engine->ownership(group)) : 0});
   };
   if (!terms || events == nullptr) {
     dispatch_relayed(parts, std::move(*relayed), asked.deadline, answered);
@@ -225,8 +213,8 @@ bool serve_partitions(Services& parts, const PeerRequest& asked) {
   const auto ask = AdminCodec<PartitionsRequest>::decode(asked.body);
   if (!ask || ask->partitions.size() > kPartitionsMax || !parts.life.works()) return false;
   if (turned_away(parts, asked, {Intent::Kind::kInspect})) return true;
-  asked.reply(AdminReply{AdminCodec<PartitionsRequest>::encode_reply(
-      {held_partitions(parts, ask->partitions)}, admin_form_of(asked.body))});
+  asked.reply(AdminReply{
+      AdminCodec<PartitionsRequest>::encode_reply({held_partitions(parts, ask->partitions)})});
   return true;
 }
 

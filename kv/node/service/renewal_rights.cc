@@ -22,11 +22,11 @@ void ask_if_granted_by(Services& parts, LeaseId id, std::uint64_t user, Timeout 
   dispatch_request(
       parts, LeaseListRequest{.limit = 1, .cursor = lease_cursor_after(id - 1), .timeout = timeout},
       {judged}, [id, user, done = std::move(done)](const Result<Reply>& reply) {
-        if (!reply && reply.error().code != Errc::kUpgradePending) return done(reply.error());
+        if (!reply) return done(reply.error());
         const auto is_theirs = [id, user](const ListedLease& lease) {
           return lease.id == id && lease.granted_by == user;
         };
-        done(reply && std::ranges::any_of(std::get<LeaseList>(*reply).leases, is_theirs));
+        done(std::ranges::any_of(std::get<LeaseList>(*reply).leases, is_theirs));
       });
 }
 

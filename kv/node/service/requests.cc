@@ -105,9 +105,6 @@ concept ListsHolders =
 
 template <ListsHolders Asked>
 void answer(Services& parts, Asked&& asked, Callback<typename Asked::Reply> done) {
-  Command of_this_level;  // A peer below this level could not read the request.
-  of_this_level.level = kHolderListsLevel;
-  if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
   parts.all_partition_reads.list(asked, std::move(done));
 }
 
@@ -136,7 +133,6 @@ void answer(Services& parts, AuthRequest&& asked, const AuthContext& pass,
 
 // Quotas.
 void answer(Services& parts, QuotaRequest&& asked, Callback<Quotas> done) {
-  if (auto refused = parts.levels.admit(quota_command({}), nullptr)) return done(*refused);
   parts.quotas.answer(asked, parts.ticker.deadline_of(asked.timeout), std::move(done));
 }
 
@@ -191,7 +187,7 @@ void answer(Services& parts, StateComparison&& asked, Callback<StateReport> done
   if (parts.membership.record().node(asked.node) == nullptr)
     return done(
         Error(Errc::kUnknownNode, "node " + std::to_string(asked.node) + " is not a member"));
-  parts.states.compare(asked, parts.levels.peer_form(), std::move(done));
+  parts.states.compare(asked, std::move(done));
 }
 
 void answer(Services& parts, ClusterRequest&& asked, Callback<ClusterView> done) {
@@ -283,7 +279,7 @@ std::optional<RelayedRequest> decode_relayed(std::string_view body) {
   const auto group = in.le<std::uint32_t>();
   Result<Request> request = request_from(in.rest());
   if (!request || may_write(*request)) return std::nullopt;
-  return RelayedRequest{group, std::move(*request), wire_form_of(in.rest())};
+  return RelayedRequest{group, std::move(*request)};
 }
 
 void dispatch_relayed(Services& parts, RelayedRequest&& relayed, Micros deadline,

@@ -19,7 +19,6 @@ void dispatch_request(Services& parts, Request&& request, const AuthContext& pas
 struct RelayedRequest {
   raft::GroupId group = 0;
   Request request;
-  WireForm form = WireForm::kPositional;
 };
 
 /// Decodes a peer's RequestKind::kRelayed. Returns nullopt if it is malformed or may write.

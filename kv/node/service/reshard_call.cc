@@ -164,9 +164,6 @@ class ReshardCall : public std::enable_shared_from_this<ReshardCall> {
 void answer_reshard(Services& parts, const ReshardRequest& asked, Callback<ReshardPlan> done) {
   if (asked.count == 0 || asked.count > kPartitionsMax)
     return done(Error(Errc::kBadRequest, "the count of partitions must be from 1 to 4096"));
-  Command of_this_level;  // A peer below this level could not read the request.
-  of_this_level.level = kReshardingLevel;
-  if (auto refused = parts.levels.admit(of_this_level, nullptr)) return done(*refused);
   std::make_shared<ReshardCall>(parts, asked, std::move(done))->look();
 }
 

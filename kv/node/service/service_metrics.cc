@@ -99,7 +99,6 @@ void add_service_metrics(const Services& parts, Samples& out) {
   parts.backup_ledger.add_metrics(out);
   out.counter("cairn_proposals_failed_total", "writes that found no leader or no quorum in time",
               parts.writes.failed());
-  out.counter("cairn_puts_answered_early_total", "always 0; it stays for existing dashboards", 0);
   out.gauge("cairn_requests_waiting",
             "requests here that wait for a revision, a quota, rights, memory or a compaction",
             double(parts.runtime.waits().waiting()));

@@ -1,13 +1,11 @@
 #include "kv/node/service/services.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <string>
 #include <utility>
 
 #include "kv/command/codec/moved.h"
 #include "kv/node/replica/rpc/errors.h"
-#include "kv/node/replica/rpc/fan_out.h"
 
 namespace cairn::kv {
 
@@ -17,7 +15,6 @@ Services::Services(const NodeSeams& seams, Options options, Joining::Events join
   gate.place_limiter(limiter, limiter.limits_requests());
   driver.on_short_write(std::bind_front(&QuotaBlockedWrites::hold, &quota_blocked_writes));
   driver.on_conflict(std::bind_front(&ConflictQueue::hold, &conflicts));
-  gate.allow_spanning_if(std::bind_front(&FeatureLevels::allows_spanning, &levels));
   backup_cuts.connect(cluster_for_backups());
   driver.on_log_write(std::bind_front(&Watches::lull, &watches));
   joining.connect(std::move(joined));
@@ -48,9 +45,7 @@ void Services::options_changed() {
 }
 
 PolicyCopy::Needs Services::policy_needs() {
-  return {life,     runtime,  membership,
-          routes,   replicas, storage,
-          requests, reads,    levels.offered() >= kAccessLevel};
+  return {life, runtime, membership, routes, replicas, storage, requests, reads};
 }
 
 AccessControl::Submit Services::policy_submit() {
@@ -70,12 +65,17 @@ ClosedRevisions::Needs Services::closing_needs() {
   const auto read_history = [this](Micros deadline, Callback<HistoryState> done) {
     all_partition_reads.history_state(deadline, std::move(done), /*complete=*/true);
   };
-  return {life,         runtime,
-          routes,       replicas,
-          storage,      router,
-          reads,        writes,
-          levels,       [this] { return history.present(); },
-          read_history, std::bind_front(&AllPartitionReads::submit, &all_partition_reads)};
+  return {life,
+          runtime,
+          routes,
+          replicas,
+          storage,
+          router,
+          reads,
+          writes,
+          [this] { return history.present(); },
+          read_history,
+          std::bind_front(&AllPartitionReads::submit, &all_partition_reads)};
 }
 
 Watches::Needs Services::watches_needs() {
@@ -91,7 +91,6 @@ Watches::Needs Services::watches_needs() {
           reads,
           storage.event_log(),
           [this](wal::Task task) -> wal::Task { return runtime.back_home(std::move(task)); },
-          std::bind_front(&FeatureLevels::allows_spanning, &levels),
           std::bind_front(&ClosedRevisions::close, &closed_revisions),
           [this](std::optional<Revision> wanted, Micros deadline, Callback<Revision> done) {
             map_waits.repeat<Revision>(deadline,
@@ -118,20 +117,16 @@ HoldingsMonitor::PlacesOf Services::waiting_places() {
 }
 
 BackupCuts::Cluster Services::cluster_for_backups() {
-  return {
-      [this] { return (routes.groups() > 1 || routes.resharding()) && levels.others_may_span(); },
-      std::bind_front(&Services::find_newest_revision, this),
-      std::bind_front(&ClosedRevisions::close_or_promise, &closed_revisions)};
+  return {[this] { return routes.groups() > 1 || routes.resharding(); },
+          std::bind_front(&Services::find_newest_revision, this),
+          std::bind_front(&ClosedRevisions::close_or_promise, &closed_revisions)};
 }
 
 void Services::find_newest_revision(Micros deadline, Callback<Revision> done) {
   const auto survey = std::bind_front(&ClosedRevisions::survey, &closed_revisions, deadline);
   map_waits.repeat<ClosedRevisions::Survey>(
-      deadline, survey, [this, done = std::move(done)](const Result<ClosedRevisions::Survey>& all) {
+      deadline, survey, [done = std::move(done)](const Result<ClosedRevisions::Survey>& all) {
         if (!all) return done(all.error());
-        const FeatureLevel highest = std::ranges::max(*all, {}, &PartitionProgress::level).level;
-        if (highest < kSpanningLevel && !levels.allows_spanning())
-          return done(Error(Errc::kUpgradePending));
         done(std::ranges::max(*all, {}, &PartitionProgress::revision).revision);
       });
 }
@@ -139,22 +134,7 @@ void Services::find_newest_revision(Micros deadline, Callback<Revision> done) {
 void Services::find_newest_given(Micros deadline, Callback<Revision> done) {
   ticker.wake_after(1);
   if (auto refused = refuse_changes(life, membership)) return done(std::move(*refused));
-  // Fallback for older releases, which lack kProgress: any read returns a partition's revision.
-  const auto read_each = [this, deadline, done] {
-    const auto read = [this, deadline](std::size_t, raft::GroupId group, Callback<ReadResult> one) {
-      reads.get(group, std::string(1, '\0'), {}, deadline, std::move(one));
-    };
-    gather_partitions<ReadResult>(
-        routes.map(), &PartitionMap::groups, read,
-        [done](const Result<std::vector<ReadResult>>& all) {
-          if (!all) return done(all.error());
-          done(std::ranges::max(*all, {}, &ReadResult::revision).revision);
-        });
-  };
-  if (!levels.others_may_span()) return read_each();
-  find_newest_revision(deadline, [read_each, done](const Result<Revision>& newest) {
-    !newest&& newest.error().code == Errc::kUpgradePending ? read_each() : done(newest);
-  });
+  find_newest_revision(deadline, std::move(done));
 }
 
 void Services::transactions_moved(const std::vector<ApplyResult>& results) {

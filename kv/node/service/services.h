@@ -57,7 +57,7 @@ struct Services : NodeParts {
   Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
                 levels, router,  forwarder,  conflicts, pacer,   map_waits};
   AnswerMemory answer_memory{life, runtime, membership, reads.budget(Reads::Large::kLogged)};
-  WriteRouter write_router{routes, levels, writes, answer_memory, write_detours()};
+  WriteRouter write_router{routes, writes, answer_memory, write_detours()};
 
   // Revisions, reads and watches.
   ClosedRevisions closed_revisions{closing_needs()};
@@ -65,13 +65,11 @@ struct Services : NodeParts {
   HistoryManager history{life, runtime, routes, storage, replicas, levels, driver};
   AllPartitionReads all_partition_reads{runtime,  ticker, routes, storage,
                                         replicas, reads,  gate,   writes};
-  NamedRevisions named_revisions{runtime, directory, levels,
-                                 std::bind_front(&Services::find_newest_given, this)};
-  Queries queries{runtime, ticker, routes,           storage,  replicas,
-                  levels,  reads,  closed_revisions, list_cuts};
+  NamedRevisions named_revisions{runtime, std::bind_front(&Services::find_newest_given, this)};
+  Queries queries{runtime, ticker, routes, storage, replicas, reads, closed_revisions, list_cuts};
   Watches watches{watches_needs()};
-  ReadPublisher direct_reads{{life, runtime, routes, disk, storage, replicas, levels, gate,
-                              access.copy, reads.pins(), timings}};
+  ReadPublisher direct_reads{
+      {life, runtime, routes, disk, storage, replicas, gate, access.copy, reads.pins(), timings}};
 
   // Limits, quotas and settings.
   Limiter limiter{runtime.options().limits, *runtime.seams().clock};
@@ -79,14 +77,13 @@ struct Services : NodeParts {
   QuotaManager quota_manager{quota_partitions, runtime, replicas, router, storage, map_waits};
   QuotaBlockedWrites quota_blocked_writes{quota_manager, runtime, replicas};
   QuotaService quotas{quota_partitions, quota_manager};
-  ConfigService config{
-      {runtime, routes, storage, replicas, levels, reads, all_partition_reads, writes}};
-  BackupLedger backup_ledger{{life, runtime, stalls, membership, access.copy, config, levels,
-                              storage, replicas, routes, disk, disk_monitor}};
+  ConfigService config{{runtime, routes, storage, replicas, reads, all_partition_reads, writes}};
+  BackupLedger backup_ledger{{life, runtime, stalls, membership, access.copy, config, storage,
+                              replicas, routes, disk, disk_monitor}};
 
   // Leases, locks and fencing tokens.
   LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};
-  LeaseBranches lease_branches{runtime, routes, levels, lease_calls};
+  LeaseBranches lease_branches{runtime, routes, lease_calls};
   LeaseExpiry lease_expiry{life, runtime, storage, replicas, driver, lease_branches, pacer};
   KeepAlives keep_alives{runtime, router, lease_calls};
   LeaseService leases{runtime, ticker, routes, lease_calls, keep_alives, lease_branches};
@@ -101,8 +98,8 @@ struct Services : NodeParts {
                   router,        history,          writes,
                   prerequisites, closed_revisions, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
-  Transactions transactions{routes, levels, reads, closed_revisions, write_router};
-  RangeService ranges{routes, levels, reads, writes, answer_memory};
+  Transactions transactions{routes, reads, closed_revisions, write_router};
+  RangeService ranges{routes, reads, writes, answer_memory};
   Resharder resharder{
       {runtime.self(), life, runtime, routes, replicas, storage, disk, requests, driver, writes,
        leases, runtime.seams().handover_chunk_bytes, round_trips,

@@ -33,6 +33,7 @@ Result<void> open_checked_engine(Services& parts) {
   auto opened = parts.storage.open_engine(parts.directory.identity().founding().cluster_id,
                                           parts.levels.offered());
   if (opened) parts.levels.attach(parts.storage.shared_engine());
+  if (!parts.directory.identity().lacks_level(kOldestPeerLevel)) parts.levels.recall_upgrade();
   return opened;
 }
 

@@ -112,7 +112,7 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
 bool awaits_zones(const Services& parts) {
   const ClusterRecord& record = parts.membership.record();
   if (!parts.life.running() || parts.runtime.options().zone.empty() ||
-      parts.directory.identity().boot() != 1 || parts.levels.agreed() < kZonesLevel)
+      parts.directory.identity().boot() != 1)
     return false;
   // Do not wait if a node is down: the moves may wait for it, but the other nodes can serve.
   for (const ClusterNode& node : record.nodes)

@@ -30,14 +30,6 @@ Result<KeyRange> watched_range(const WatchOptions& watch) {
   return range;
 }
 
-Result<raft::GroupId> watched_group(const KeyRange& range, const Routes& routes, bool may_span) {
-  const raft::GroupId group = group_of_range(routes.map(), range);
-  if (group != kAllPartitions || may_span) return group;
-  return Error(Errc::kCrossPartition,
-               "the watched keys may be in several partitions: watch one key, or a prefix that "
-               "holds a whole {tag}, or finish the upgrade to feature level 5");
-}
-
 }  // namespace
 
 raft::GroupId group_of_range(const PartitionMap& map, const KeyRange& range) {
@@ -47,16 +39,12 @@ raft::GroupId group_of_range(const PartitionMap& map, const KeyRange& range) {
 }
 
 Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes, std::uint64_t cluster,
-                          std::optional<raft::GroupId> group, Poll& poll, bool may_span) {
+                          std::optional<raft::GroupId> group, Poll& poll) {
   auto range = watched_range(watch);
   if (!range) return range.error();
   if (group == kAllPartitions) return Error(Errc::kBadRequest, "a peer must name a partition");
   const bool keys_decide = !group;
-  if (keys_decide) {
-    const auto routed = watched_group(*range, routes, may_span);
-    if (!routed) return routed.error();
-    group = *routed;
-  }
+  if (keys_decide) group = group_of_range(routes.map(), *range);
   if (*group == kMetadataGroup) return Error(Errc::kBadRequest, "only partitions can be watched");
   poll.filter = {.group = *group,
                  .range = std::move(*range),

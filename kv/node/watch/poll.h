@@ -117,10 +117,10 @@ struct Poll : std::enable_shared_from_this<Poll> {
 };
 
 /// Checks a request, and fills in the poll's filter and position. Without `group`, the keys decide
-/// which partition is watched. Keys of several partitions are refused unless `may_span`.
+/// which partition is watched.
 [[nodiscard]] Result<void> prepare_poll(const WatchOptions& watch, const Routes& routes,
                                         std::uint64_t cluster, std::optional<raft::GroupId> group,
-                                        Poll& poll, bool may_span = false);
+                                        Poll& poll);
 
 /// Makes a kCompacted error. `oldest` is the lowest revision after which a watch can begin.
 [[nodiscard]] Error events_gone(std::string detail, Revision oldest);

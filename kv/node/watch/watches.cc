@@ -32,9 +32,7 @@ void Watches::poll(const EventsRequest& request, Callback<EventBatch> done,
     return done(Error(Errc::kBadRequest, "the time to wait must not be negative"));
   const auto poll = std::make_shared<Poll>();
   const std::uint64_t cluster = needs_.membership.record().cluster_id;
-  const bool spans = needs_.routes.partitions() > 1 && may_span();
-  if (auto valid = prepare_poll(request.watch, needs_.routes, cluster, peers_group, *poll, spans);
-      !valid)
+  if (auto valid = prepare_poll(request.watch, needs_.routes, cluster, peers_group, *poll); !valid)
     return done(valid.error());
   if (request.stop.stop_requested()) return done(Error(Errc::kCancelled));
   if (size() >= needs_.options.watchers_max) {
@@ -138,7 +136,7 @@ bool Watches::find_position(const PollPtr& poll, Revision head) {
                                  needs_.runtime.now() + poll->timeout, waited);
     return false;
   }
-  if (poll->position && has_siblings(poll->filter.group) && may_span()) {
+  if (poll->position && has_siblings(poll->filter.group)) {
     // The revision may come from another partition, so advance all partitions to it and retry.
     needs_.close_everywhere(poll->position, needs_.runtime.now() + poll->timeout,
                             [this, poll](const Result<Revision>& closed) {

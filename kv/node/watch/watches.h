@@ -64,7 +64,6 @@ class Watches final : private PollHost {
     /// Wraps a task so that any thread may call it. It then runs on the event loop, if the node
     /// still exists.
     std::function<std::function<void()>(std::function<void()>)> from_any_thread;
-    std::function<bool()> may_span;
     MergedWatches::Close close;
     MergedWatches::CloseEverywhere close_everywhere;
   };
@@ -97,9 +96,6 @@ class Watches final : private PollHost {
   [[nodiscard]] std::size_t size() const { return polls_.size() - lane_polls_; }
   [[nodiscard]] bool had_replica(raft::GroupId group) const {
     return needs_.log != nullptr && needs_.log->former_replica(group);
-  }
-  [[nodiscard]] bool may_span() const {
-    return needs_.routes.epoch() > PartitionMap::kFoundingEpoch || needs_.may_span();
   }
   [[nodiscard]] const Counters& counters() const { return counters_; }
 

@@ -16,8 +16,6 @@ namespace {
 
 /// A peer holds a poll no longer than this, since it does not hear of a cancellation.
 constexpr Micros kRelayedWaitMax = std::chrono::seconds{10};
-/// The feature level from which one message may notify a replica of many watched ranges.
-constexpr FeatureLevel kWatchedRangesLevel = kEighthLevel;
 constexpr Micros kAnnounceWatchedAfter = std::chrono::milliseconds{100};
 constexpr std::size_t kWatchedRangesPerMessage = 128;
 
@@ -34,7 +32,7 @@ PeerQuery<EventBatch> Watches::query_of(const Poll& poll, Micros wait) const {
       .wait = std::chrono::ceil<std::chrono::milliseconds>(wait),
       .timeout = poll.timeout / 2};
   PeerQuery<EventBatch> query = relayed_query(poll.filter.group, request);
-  // Omit default PollTerms, so that older peers can answer. Other values need feature level 5.
+  // Omit default PollTerms, which a peer assumes.
   if (poll.terms == PollTerms()) return query;
   std::string terms;
   append_sized(terms, encode_peer_message(poll.terms));
@@ -153,9 +151,6 @@ void Watches::tell_replicas(const Poll& poll, const WatchOptions& watch) {
 void Watches::announce_watched(const Poll& poll) {
   const raft::GroupId group = poll.filter.group;
   const KeyRange& range = poll.filter.range;
-  const auto& engine = needs_.data.shared_engine();
-  if (engine == nullptr || engine->highest_level() < kWatchedRangesLevel)
-    return tell_replicas(poll, {.start = range.start, .end = range.end});
   std::vector<KeyRange>& waiting = partitions_[group].unannounced;
   waiting.push_back(range);
   if (waiting.size() == kWatchedRangesPerMessage) return send_unannounced(group);

@@ -64,10 +64,6 @@ bool leads_a_partition(const Store& store) {
          StoreAccess::impl(store).look(false, std::mem_fn(&Node::leads_a_partition));
 }
 
-bool orders_writes(const Store& store) {
-  return loop_runs(store) && StoreAccess::host(store).node().orders_writes();
-}
-
 std::uint64_t date_ms_of(const Store& store) {
   if (!loop_runs(store)) return 0;
   return StoreAccess::impl(store).look<std::uint64_t>(0, std::mem_fn(&Node::date_ms));

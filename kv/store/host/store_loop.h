@@ -53,7 +53,6 @@ void run_on_loop(const Store& store, const std::function<void()>& callback);
 
 [[nodiscard]] PartitionSummary summary_of(const Store& store);
 [[nodiscard]] LeaderHint leader_hint(const Store& store, std::optional<std::string_view> key);
-[[nodiscard]] bool orders_writes(const Store& store);
 
 /// Calls `done` once this node's replica of partition 0 has applied `written`, the revision of a
 /// write that was made through this node, or once that wait has failed. Only the loop's thread may

@@ -44,13 +44,10 @@ bool SummaryBoard::leaders_differ(const Node& node) {
 
 void SummaryBoard::refresh(const Node& node) {
   const PartitionSummary first = node.summary();
-  const bool orders_writes = node.orders_writes();
   auto leaders = leaders_differ(node) ? leader_table_of(node) : nullptr;
-  if (!leaders && first == on_loop().first_partition && orders_writes == on_loop().orders_writes)
-    return;
+  if (!leaders && first == on_loop().first_partition) return;
   const std::lock_guard lock(mutex_);
   published_.first_partition = first;
-  published_.orders_writes = orders_writes;
   if (leaders) published_.leaders.swap(leaders);
   version_ = ++published_.version;
 }

@@ -30,7 +30,6 @@ struct LeaderTable {
 struct NodeSummary {
   std::uint64_t version = 0;
   PartitionSummary first_partition;
-  bool orders_writes = false;
   std::shared_ptr<const LeaderTable> leaders = std::make_shared<LeaderTable>();
 };
 

@@ -288,7 +288,6 @@ Result<FullBackupNames> list_full_backups(wal::FileSystem& files, const std::str
 Result<void> spare_unrecorded_backups(ScheduleContext& context, const std::string& dir,
                                       const BackupStatus& recorded) {
   const BackupView& view = context.view;
-  if (!view.names_histories) return {};
   wal::FileSystem& files = context.seams.files();
   Result<FullBackupNames> names = list_full_backups(files, dir, view.cluster);
   if (!names) return names.error();

@@ -91,8 +91,7 @@ void unmark_recorded_backup(ScheduleContext& context, const BackupStatus& before
 
 /// Marks the full backups in `dir` that are newer than the `recorded` one, and the change files
 /// behind them, so that they are never pruned and do not count for BackupPlan::keep. This store did
-/// not write them, but the one of which it is a copy. Below feature level 10 it does nothing,
-/// because a store there does not record all of its own.
+/// not write them, but the one of which it is a copy.
 [[nodiscard]] Result<void> spare_unrecorded_backups(ScheduleContext& context,
                                                     const std::string& dir,
                                                     const BackupStatus& recorded);

@@ -152,7 +152,7 @@ void ChangeWriter::follow_status() {
       stand_by(code == Errc::kRevisionMismatch ? Result<void>() : *stored);
   }
   if (state_ != State::kSaving) return;
-  const bool is_upgraded = view_.names_histories && status_.began == 0;
+  const bool is_upgraded = status_.began == 0;
   if (status_.writer != view_.node || status_.began != queue_.saved().began || is_upgraded)
     return stand_by({});
   if (view_.has_access_control && !std::exchange(has_access_control_, true))
@@ -199,9 +199,8 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
   // A new writer normally ships a change file at once, even an empty one, so that a restore can
   // tell its timeline from others. The first writer of a cluster must do that too: two restores or
   // recoveries of the same data get the same cluster id, and only their change files tell them
-  // apart. The file is left out if the store has never been written to, or if the feature level is
-  // too low for files to identify their timeline.
-  must_show_history_ = !is_first || (view_.names_histories && begins_at > Revision{1});
+  // apart. The file is left out if the store has never been written to.
+  must_show_history_ = !is_first || begins_at > Revision{1};
   needs_base_ = begins_at || next.needs_full_backup || context_.plan.ship;
   next.needs_full_backup |= std::exchange(next.destination, destination_) != destination_;
   if (is_first) next.has_access_control = view_.has_access_control;
@@ -218,7 +217,7 @@ void ChangeWriter::claim(std::optional<Revision> begins_at) {
       next.seen = {begin, next.broke.digest};
     }
   }
-  if (view_.names_histories && next.began == 0) {
+  if (next.began == 0) {
     next.began = next.shipped_upto;
     next.shipped_digest = hash64("began", next.began);
     next.broke = {is_first ? 0 : next.began, next.shipped_digest};
@@ -278,9 +277,6 @@ void ChangeWriter::renew(bool at_once) {
   next.is_stuck = !saving_ || queue_.is_stuck();
   // A writer that cannot save or ship must let its claim expire, so that another node takes over.
   // It sets `is_stuck`, and the others then do not count its writes of the status as renewals.
-  // Below feature level 10, where `began` is 0, the status cannot store that flag, and any write
-  // would renew the claim. So a stuck writer then writes nothing.
-  if (next.is_stuck && next.began == 0) return;
   const bool has_news = next.shipped_upto != status_.shipped_upto ||
                         next.needs_full_backup != status_.needs_full_backup ||
                         next.has_access_control != status_.has_access_control ||
@@ -466,9 +462,7 @@ void ChangeWriter::name_problem() {
   const bool may_pass = !outcome_ && outcome_.error().code != Errc::kIo &&
                         context_.now - worked_ < kRenewalsMissedMax * kRenewalMin;
   if (!outcome_ && !may_pass)
-    problem = outcome_.error().code == Errc::kUpgradePending
-                  ? "no changes are saved until the cluster has feature level 9"
-                  : "changes are not saved: " + outcome_.error().message();
+    problem = "changes are not saved: " + outcome_.error().message();
   else if (outcome_ && queue_.is_stuck())
     problem = "changes are not saved: shipping a file takes too long";
   // A problem is logged when its text changes. The text for a full disk has sizes that change at

@@ -92,26 +92,24 @@ Result<void> FullBackupJob::write(const Result<BackupPiece>& piece) {
 
 void FullBackupJob::seal_file() {
   handle_ = 0;
-  verifying_.work(seams_,
-                  [&seams = seams_, out = std::move(out_), part = part_, dir = dir_,
-                   is_extra = terms_.is_extra, is_to_be_recorded = context_.view.names_histories,
-                   stop = stop_.get_token()]() -> Result<BackupSummary> {
-                    if (const auto synced = out->file().sync(); !synced)
-                      return backup_io_error("write " + part, synced.error());
-                    Result<BackupSummary> whole = verify_backup_file(seams.files(), part, stop);
-                    if (!whole) return whole;
-                    const std::string name =
-                        full_backup_name(whole->header.cluster, whole->header.wall_ms);
-                    std::vector<std::string> marks;
-                    if (is_extra) marks.push_back(dir + '/' + extra_mark_name(name));
-                    if (is_to_be_recorded) marks.push_back(dir + '/' + unrecorded_mark_name(name));
-                    for (const std::string& mark : marks)
-                      if (const auto made = seams.files().open(mark, wal::OpenMode::kCreate); !made)
-                        return backup_io_error("create " + mark, made.error());
-                    if (auto named = name_backup_file(seams, part, dir, name); !named)
-                      return named.error();
-                    return whole;
-                  });
+  verifying_.work(
+      seams_,
+      [&seams = seams_, out = std::move(out_), part = part_, dir = dir_, is_extra = terms_.is_extra,
+       stop = stop_.get_token()]() -> Result<BackupSummary> {
+        if (const auto synced = out->file().sync(); !synced)
+          return backup_io_error("write " + part, synced.error());
+        Result<BackupSummary> whole = verify_backup_file(seams.files(), part, stop);
+        if (!whole) return whole;
+        const std::string name = full_backup_name(whole->header.cluster, whole->header.wall_ms);
+        std::vector<std::string> marks;
+        if (is_extra) marks.push_back(dir + '/' + extra_mark_name(name));
+        marks.push_back(dir + '/' + unrecorded_mark_name(name));
+        for (const std::string& mark : marks)
+          if (const auto made = seams.files().open(mark, wal::OpenMode::kCreate); !made)
+            return backup_io_error("create " + mark, made.error());
+        if (auto named = name_backup_file(seams, part, dir, name); !named) return named.error();
+        return whole;
+      });
 }
 
 void FullBackupJob::drop_file() {

@@ -114,7 +114,7 @@ FullBackups::Reasons FullBackups::reasons() const {
   why.room = frees_room_ && context_.is_short_of_room;
   const auto head_start = due_age(status_, view_.node) - context_.plan.every;
   why.rights =
-      !why.any() && view_.names_histories && view_.auth_revision > status_.auth_revision &&
+      !why.any() && view_.auth_revision > status_.auth_revision &&
       !is_recent_date(status_.auth_ms, view_, kRightsBackupEvery + head_start) &&
       (context_.is_flushing || context_.now - rights_saved_at_ >= kRightsGatherTime + head_start);
   why.early = !why.any() && wants_early_backup_ && !context_.is_flushing;
@@ -183,11 +183,6 @@ void FullBackups::follow_status() {
   state_ = State::kIdle;
   if (*stored || stored->error().code == Errc::kRevisionMismatch) return;
   refuse(stored->error());
-  if (stored->error().code == Errc::kUpgradePending && !std::exchange(told_of_level_, true))
-    log_backup_event(
-        context_.seams, LogLine::Level::kInfo,
-        "below feature level 5, only the leader of partition 0 writes scheduled backups",
-        "backup_left_to_leader");
 }
 
 void FullBackups::refuse(const Error& error) {
@@ -282,11 +277,6 @@ void FullBackups::begin_job() {
     if (terms.needs_new_file && (reasons_.base || !terms.is_extra) && failure_.empty())
       terms.offered.swap(terms.replaced);
     if (terms.replaced == newest) terms.is_extra = false;  // It replaces a regular backup.
-  } else if (!view_.names_histories && has_recent &&
-             newest > full_backup_name(view_.cluster, status_.taken_ms) &&
-             newest <= full_backup_name(view_.cluster, view_.date_ms)) {
-    terms.offered = newest;
-    terms.needs_new_file |= context_.plan.changes_every.count() != 0;
   }
   if (reasons_.room || reasons_.early) terms.offered.clear();
   job_.emplace(context_, std::move(terms));
@@ -308,7 +298,7 @@ void FullBackups::work(FullBackupJob& job) {
   }
   if (record_.is_running() || status_.writer != view_.node || context_.now < claims_after_) return;
   BackupStatus next = status_;
-  if (view_.names_histories && job.written_ms() != 0) next.written_ms = job.written_ms();
+  if (job.written_ms() != 0) next.written_ms = job.written_ms();
   if (next.written_ms != status_.written_ms || context_.now - recorded_ >= kClaimRenewal)
     record(next);
 }
@@ -360,9 +350,8 @@ void FullBackups::release_claim() {
     // Answer `kvctl backup --now` at once, unless a restore might not trust this backup yet. A
     // restore wants the backup's id or date in a change file's header, as proof of the timeline. If
     // this node is the writer and requested the backup, the change files have had that id since the
-    // backup began. Below feature level 10, no proof is needed.
-    if (reasons_.order == 0 || reasons_.request != 0 || !view_.names_histories)
-      return answer_orders(reasons_.order, *made);
+    // backup began.
+    if (reasons_.order == 0 || reasons_.request != 0) return answer_orders(reasons_.order, *made);
     held_ = HeldAnswer{reasons_.order, **made, chain_began_, context_.now};
     return;
   }
@@ -382,7 +371,6 @@ BackupStatus FullBackups::ended_status() const {
   BackupStatus next = is_good ? **made_ : status_;
   next.writer = 0;
   next.version = status_.version;
-  if (!view_.names_histories) return next;
   next.written_ms = is_good ? next.taken_ms : std::max(status_.written_ms, context_.written_ms);
   if (!is_good) return next;
   next.auth_revision = std::max(status_.auth_revision, written_auth_revision_);

@@ -164,7 +164,6 @@ class FullBackups {
   Error last_setback_{Errc::kCancelled};
   std::string failure_;
   Micros failed_at_{0};
-  bool told_of_level_ = false;
 };
 
 }  // namespace cairn::kv

@@ -187,22 +187,17 @@ std::optional<Result<void>> Schedule::advance_flush(Flush& flush) {
   if (writer_)
     if (auto outcome = flush_changes(flush, *writer_, waited)) return outcome;
   const bool is_shipped = is_known && !next_plan_ && has_shipped_changes(flush);
-  const bool cannot_save =
-      writer_ && !writer_->outcome() && writer_->outcome().error().code == Errc::kUpgradePending;
   if (state_ == State::kFlushingChanges) {
     // A flush ships the changes first, and then a full backup if one is due. But the changes may be
-    // impossible to save, or too slow to ship, while a full backup could still succeed. So the
-    // flush also moves on to the backup if changes cannot be saved, or once half its time has
-    // passed.
-    if (is_shipped || cannot_save || (flush.target && flush.is_past_half)) {
+    // too slow to ship, while a full backup could still succeed. So the flush also moves on to the
+    // backup once half its time has passed.
+    if (is_shipped || (flush.target && flush.is_past_half)) {
       state_ = State::kFlushingBackup;
       flush.setbacks = backups_.setbacks();
       backups_.hurry();
     }
   } else if (is_idle && !backups_.is_pruning()) {
-    if (backups_.setbacks() != flush.setbacks && (is_shipped || cannot_save))
-      return backups_.last_setback();
-    if (!backups_.is_due() && cannot_save) return writer_->outcome();
+    if (backups_.setbacks() != flush.setbacks && is_shipped) return backups_.last_setback();
     if (!backups_.is_due() && is_shipped &&
         (!writer_ || !writer_->is_recording() || waited >= flush.timeout / (is_stop ? 2 : 1)))
       return Result<void>();

@@ -48,8 +48,8 @@ class GuardedStory : public Story {
       : Story(newest(seed, nodes, [partitions](Options& o) { o.partitions = partitions; })) {}
 
   /// Starts the cluster and turns access control on.
-  bool open(FeatureLevel level = kNewestLevel) {
-    if (!up() || !at_level(level)) return false;
+  bool open() {
+    if (!up() || !at_level()) return false;
     world.run_for(seconds{1});
     const auto first = as(stranger(), 1, AuthRequest{.action = AuthAction::kInit});
     EXPECT_EQ(told(first), "ok");

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "cairn/kv/sim/cluster.h"
+#include "kv/backup/backup_format.h"
 #include "kv/offline/recover/recover.h"
 #include "kv/offline/restore/restore.h"
 #include "kv/offline/verify.h"
@@ -115,30 +116,6 @@ TEST(Users, AreMadeBeforeInit_AndNoWriteIsRefusedMeanwhile) {
   EXPECT_THAT(story.put_as(stranger(), 2, "a/k"), refused("unauthenticated"));
 }
 
-TEST(Users, AreNotMadeBeforeInit_WhileAMemberWouldRefuseWritesForIt) {
-  GuardedStory story(2);
-  story.world.offer_level(3, kAccessLevel);
-  ASSERT_TRUE(story.up() && story.at_level(kAccessLevel));
-  EXPECT_THAT(
-      told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kPutUser, .name = "ann"})),
-      refused("upgrade_pending"));
-  EXPECT_EQ(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kInit})), "ok");
-}
-
-TEST(Users, InitWaitsForTheLastOldMember_D1) {
-  GuardedStory story(2);
-  story.world.offer_level(3, kCoordinationLevel);
-  ASSERT_TRUE(story.up() && story.at_level(kCoordinationLevel));
-  EXPECT_EQ(story.put_as(stranger(), 2, "k"), "ok");
-  EXPECT_THAT(told(story.as(stranger(), 1, AuthRequest{.action = AuthAction::kInit})),
-              refused("upgrade_pending", "node 3"));
-  ASSERT_TRUE(story.world.stop(3));
-  story.world.offer_level(3, kNewestLevel);
-  ASSERT_TRUE(story.world.start(3));
-  ASSERT_TRUE(story.ready() && story.at_level());
-  EXPECT_EQ(told(story.as(stranger(), 3, AuthRequest{.action = AuthAction::kInit})), "ok");
-}
-
 TEST(Users, ARefusalSaysWhatIsWrongWithTheCredentials_A12) {
   GuardedStory story(3);
   ASSERT_TRUE(story.open());
@@ -245,25 +222,24 @@ TEST(Users, SurvivePowerCutsAndReachANewMemberByASnapshot) {
 
 TEST(Users, SurviveABackup_EvenIfItCaughtAChangeHalfWay_D3) {
   GuardedStory old(7, 1, 3);
-  old.world.offer_level(1, kAccessLevel);
-  ASSERT_TRUE(old.open(kAccessLevel));
+  ASSERT_TRUE(old.open());
   Staff staff(old);
-  // Below level 5 partition 0 is read first, so only the later ones have what is changed after its
-  // first piece.
-  using Piece = std::optional<std::string>;
-  const auto handle =
-      old.finish(old.world.call<std::uint64_t>(1, [](Node& node, auto done) { node.backup(done); }))
-          .value();
-  std::string backup;
-  for (int n = 0;; ++n) {
-    const Piece piece =
-        old.finish(old.world.call<Piece>(
-                       1, [=](Node& node, auto done) { node.backup_next(handle, done); }))
-            .value();
-    if (!piece) break;
-    backup += *piece;
-    if (n == 1) old.change({.action = AuthAction::kPutUser, .name = "late"});
+  // Releases up to 0.2.0 read one partition after another, so only the later ones have what is
+  // changed meanwhile.
+  const ClusterMap map = old.world.node(1).cluster_map();
+  BackupWriter writer;
+  std::string backup = writer.begin({.cluster = map.cluster_id,
+                                     .partitions = 3,
+                                     .hash_id = map.partition_map.hash().id,
+                                     .hash_seed = map.partition_map.hash().seed,
+                                     .level = kTenthLevel});
+  for (std::uint32_t partition = 0; partition < 3; ++partition) {
+    const auto source = old.world.node(1).engine()->backup(partition + 1).value();
+    while (const auto chunk = source->next(1u << 20).value())
+      backup += writer.chunk(partition, *chunk);
+    if (partition == 0) old.change({.action = AuthAction::kPutUser, .name = "late"});
   }
+  backup += writer.finish();
 
   GuardedStory fresh(8, 1, 3);
   wal::MemoryFileSystem& disk = fresh.world.disk(1);

@@ -163,14 +163,5 @@ TEST(ClientBreakerTest, OptionsOutOfRange_AreNamed) {
       validate(ClientOptions{.retries = {.burst = 0}}).error().detail.starts_with("retries.burst"));
 }
 
-TEST(ClientBreakerTest, NodeFromBeforeAccessControl_ServesAClientWithAToken) {
-  FakeNode node(1, [](const door::Request& request) { return answer_get(request, {}); });
-  node.speak(2);
-  node.start();
-  Client client = Client::connect({node.address()}, {.token = "cairn_unused"}).value();
-  EXPECT_TRUE(client.get("k"));
-  EXPECT_EQ(client.auth().error().code, Errc::kUpgradePending);
-}
-
 }  // namespace
 }  // namespace cairn::kv::client

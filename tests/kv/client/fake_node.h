@@ -118,7 +118,10 @@ class FakeNode {
       std::string out;
       const door::Envelope envelope{map_.cluster_id, id_, client};
       bool close = false;
-      if (frame->first.type == net::FrameType::kClientHello) {
+      const bool is_hello = frame->first.type == net::FrameType::kClientHello;
+      if (is_hello && door::decode_client_hello(payload).value().protocol_min > protocol_) {
+        door::encode(door::Goodbye{door::Reason::kProtocol, 0, 1, protocol_}, envelope, out);
+      } else if (is_hello) {
         door::encode(door::ServerHello{protocol_, 9u << 20, 1000, 32u << 20, 60'000, map_},
                      envelope, out);
       } else {

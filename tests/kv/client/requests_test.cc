@@ -20,62 +20,23 @@ Client client_of(FakeNode& node, ClientOptions options = {}) {
   return Client::connect({node.address()}, options).value();
 }
 
-TEST(ClientRequests, OldNode_IsNeverSentWhatItWouldIgnore) {
+TEST(ClientRequests, NodeOfVersion6_IsNeverSentAPutThatKeepsItsTtl) {
   FakeNode node(1, [](const door::Request& request) { return answer_with(request, ReadResult{}); });
-  node.speak(1);
+  node.speak(6);
   Client client = client_of(node, {.sessions = false});
-  const Fence fence{"lock", 5};
-  const std::vector<Error> errors = {
-      client.put("k", "v", {.require_revision_in = RevisionSet{}}).error(),
-      client.put("k", "v", {.lease = 7}).error(),
-      client.put("k", "v", {.ttl = seconds{5}}).error(),
-      client.put("k", "v", {.explain = true}).error(),
-      client.remove("k", {.fence = fence}).error(),
-      client.write(WriteBatch().put("k", "v").require_absent("l")).error(),
-      client.remove_prefix("k").error(),
-      client.get("k", {.consistency = Consistency::kCausal}).error(),
-      client.get("k", {.revision = 5}).error(),
-      client.scan({.read = {.fence = fence}}).error(),
-      client.txn({.then = {TxnOp::get("k")}}).error(),
-      client.lock("lock").error()};
-  for (const Error& error : errors) EXPECT_EQ(error.code, Errc::kUpgradePending);
+  const Txn txn{.then = {TxnOp::get("j"), TxnOp::put("k", "v").keeping_ttl()}};
+  EXPECT_EQ(client.put("k", "v", {.keep_ttl = true}).error().code, Errc::kUpgradePending);
+  EXPECT_EQ(client.txn(txn).error().code, Errc::kUpgradePending);
   EXPECT_EQ(node.requests(), 0);
-  EXPECT_EQ(client.read("k", {Consistency::kEventual}).value().served.path, ReadPath::kLocal);
+  EXPECT_TRUE(client.get("k"));
 }
 
-TEST(ClientRequests, NodeOfVersion3_GetsThePositionalForm_AndNothingThatItLacks) {
-  FakeNode node(1, [](const door::Request& request) {
-    const std::string& bytes = std::get<door::Coded>(request.body).bytes;
-    EXPECT_EQ(wire_form_of(bytes), WireForm::kPositional);
-    const Revision operations = std::get<Txn>(request_from(bytes).value()).then.size();
-    return answer_with(request, door::Coded{encode_positional(TxnResult{true, operations})});
-  });
-  node.speak(3);
-  Client client = client_of(node, {.sessions = false});
-  EXPECT_EQ(client.txn({.then = {TxnOp::get("k"), TxnOp::get("l")}}).value().revision, 2u);
-  for (const Error& error : {client.txn({.then = {TxnOp::add("n", 1, seconds{5})}}).error(),
-                             client.ask(EventsRequest{.watch = {.initial = true}}).error(),
-                             client.list_locks().error(), client.compact().error()})
-    EXPECT_EQ(error.code, Errc::kUpgradePending);
-  EXPECT_EQ(node.requests(), 1);
-}
-
-TEST(ClientRequests, OlderNode_IsNeverSentBoundsOrAResultThatItWouldSkip) {
-  for (const std::uint16_t version : {3, 4}) {
-    FakeNode node(1,
-                  [](const door::Request& request) { return answer_with(request, ReadResult{}); });
-    node.speak(version);
-    Client client = client_of(node, {.sessions = false});
-    EXPECT_EQ(client.remove_prefix("k", {.start = "k1"}).error().code, Errc::kUpgradePending);
-    EXPECT_EQ(client.remove_prefix("k", {.end = "k1"}).error().code, Errc::kUpgradePending);
-    // From version 4 on, the node itself refuses the fields of a transaction that it does not know.
-    if (version == 3) {
-      for (const Txn& txn : {Txn{.then = {TxnOp::list("k", 1, {.end = "k1"})}},
-                             Txn{.then = {TxnOp::remove("k")}, .result = "r"}})
-        EXPECT_EQ(client.txn(txn).error().code, Errc::kUpgradePending);
-    }
-    EXPECT_EQ(node.requests(), 0);
-  }
+TEST(ClientRequests, NodeOfVersion5_IsNamedAsTooOld) {
+  FakeNode node(1, [](const door::Request& request) { return answer_with(request, ReadResult{}); });
+  node.speak(5);
+  node.start();
+  const auto client = Client::connect({node.address()}, {.connect_timeout = seconds{2}});
+  EXPECT_NE(client.error().detail.find("0.7.0 or later: upgrade them"), std::string::npos);
 }
 
 TEST(ClientRequests, Answer_WithAFieldThatMustNotBeIgnored_AsksForAnUpgrade) {

@@ -42,35 +42,31 @@ std::string u64(char low) {
 }
 
 template <class Asked>
-std::string positional(const Asked& asked) {
-  return AdminCodec<Asked>::encode(asked, WireForm::kPositional).value();
+void expect_read_as(const std::string& positional, const Asked& asked) {
+  using Codec = AdminCodec<Asked>;
+  EXPECT_EQ(Codec::encode(Codec::decode(positional).value()), Codec::encode(asked));
+  EXPECT_FALSE(Codec::decode(positional + 'x'));
+  EXPECT_FALSE(Codec::decode(positional.substr(0, positional.size() - 1)));
 }
 
-/// Checks that both forms bring both messages whole, and that no damage makes a decoder throw.
+/// Checks that both messages arrive whole, and that no damage makes a decoder throw.
 template <class Asked>
 void expect_arrival(const Asked& asked, const typename Asked::Reply& reply) {
   using Codec = AdminCodec<Asked>;
-  constexpr WireForm kTagged = WireForm::kTagged;
-  for (const WireForm form : {WireForm::kPositional, kTagged}) {
-    const std::string there = Codec::encode(asked, form).value();
-    const std::string back = Codec::encode_reply(reply, form);
-    EXPECT_EQ(admin_form_of(there), form);
-    EXPECT_EQ(Codec::encode(Codec::decode(there).value(), kTagged).value(),
-              Codec::encode(asked, kTagged).value());
-    EXPECT_EQ(Codec::encode_reply(Codec::decode_reply(back).value(), kTagged),
-              Codec::encode_reply(reply, kTagged));
-    EXPECT_FALSE(Codec::decode(there + 'x'));
-    EXPECT_FALSE(Codec::decode(there.substr(0, there.size() - 1)));
-    for (std::size_t size = 1; size < back.size(); ++size)
-      EXPECT_FALSE(Codec::decode_reply(back.substr(0, size))) << size;
-    for (std::size_t at = 0; at < there.size(); ++at)
-      EXPECT_NO_THROW((void)Codec::decode(std::string(there).replace(at, 1, "\xF7")));
-    for (std::size_t at = 0; at < back.size(); ++at)
-      EXPECT_NO_THROW((void)Codec::decode_reply(std::string(back).replace(at, 1, "\xF7")));
-  }
+  const std::string there = Codec::encode(asked), back = Codec::encode_reply(reply);
+  EXPECT_EQ(Codec::encode(Codec::decode(there).value()), there);
+  EXPECT_EQ(Codec::encode_reply(Codec::decode_reply(back).value()), back);
+  EXPECT_FALSE(Codec::decode(there + 'x'));
+  EXPECT_FALSE(Codec::decode(there.substr(0, there.size() - 1)));
+  for (std::size_t size = 1; size < back.size(); ++size)
+    EXPECT_FALSE(Codec::decode_reply(back.substr(0, size))) << size;
+  for (std::size_t at = 0; at < there.size(); ++at)
+    EXPECT_NO_THROW((void)Codec::decode(std::string(there).replace(at, 1, "\xF7")));
+  for (std::size_t at = 0; at < back.size(); ++at)
+    EXPECT_NO_THROW((void)Codec::decode_reply(std::string(back).replace(at, 1, "\xF7")));
 }
 
-TEST(AdminMessages, EveryKind_ArrivesInBothForms) {
+TEST(AdminMessages, EveryKind_Arrives) {
   const PartitionView view{3, 2, 9, 77, 76, {{4, 12, "snapshot", "learner", true}}, true};
   expect_arrival(some_change(), some_plan());
   expect_arrival(MemberChange{.update = {{3, "c:3"}}, .replicas = 5}, {});
@@ -84,32 +80,21 @@ TEST(AdminMessages, EveryKind_ArrivesInBothForms) {
 TEST(AdminMessages, PositionalForm_IsThatOfTheReleases) {
   MemberChange change{.add = {{4, "a:1", true}}, .remove = {2}, .promote = 9, .dry_run = true};
   const std::string head = "\1" + u64(9) + "\1\0"s + u64(2) + "\1\0"s + u64(4) + "\1\3\0a:1"s;
-  EXPECT_EQ(positional(change), head);
+  expect_read_as(head, change);
   change.update = {{3, "c"}};
   change.replicas = 5;
-  change.timeout = std::chrono::seconds{1};
-  EXPECT_EQ(positional(change), head + "\5\0\0\0\1\0"s + u64(3) + "\1\0c"s);
-  EXPECT_EQ(positional(MoveLeaderRequest{3, 9}), "\3\0\0\0"s + u64(9));
-  EXPECT_EQ(positional(RejoinRequest{3, 9}), u64(3) + u64(9));
-  EXPECT_EQ(positional(PartitionsRequest{{1, 2}}), "\1\0\0\0\2\0\0\0"s);
-  EXPECT_EQ(positional(StateComparison{.partition = 3, .node = 2, .heal = true}),
-            "\0\3\0\0\0"s + u64(2) + "\0\1"s);
-  const PartitionView view{3, 2, 9, 7, 6, {{4, 12, "a", "bc", true}}, true};
-  EXPECT_EQ(AdminCodec<PartitionsRequest>::encode_reply({{view}}, WireForm::kPositional),
-            "\1\0\0\0\3\0\0\0"s + u64(2) + u64(9) + u64(7) + u64(6) + "\1\1\0"s + u64(4) + u64(12) +
-                "\1a\2bc\1");
-}
-
-TEST(AdminMessages, PositionalForm_RefusesWhatItWouldLose) {
-  const MemberChange change{.add = {{4, std::string(70'000, 'a')}}};
-  EXPECT_EQ(AdminCodec<MemberChange>::encode(change, WireForm::kPositional).error().code,
-            Errc::kUpgradePending);
+  expect_read_as(head + "\5\0\0\0\1\0"s + u64(3) + "\1\0c"s, change);
+  expect_read_as("\3\0\0\0"s + u64(9), MoveLeaderRequest{3, 9});
+  expect_read_as(u64(3) + u64(9), RejoinRequest{3, 9});
+  expect_read_as("\1\0\0\0\2\0\0\0"s, PartitionsRequest{{1, 2}});
+  expect_read_as("\0\3\0\0\0"s + u64(2) + "\0\1"s,
+                 StateComparison{.partition = 3, .node = 2, .heal = true});
 }
 
 TEST(AdminMessages, NewerField_IsRefusedInARequest_AndSkippedInAReply) {
   using Codec = AdminCodec<MoveLeaderRequest>;
   const std::string mark(8, '\xFF');
-  EXPECT_EQ(Codec::encode({3, 9}, WireForm::kTagged).value(), mark + "\x08\3\x10\x09\0"s);
+  EXPECT_EQ(Codec::encode({3, 9}), mark + "\x08\3\x10\x09\0"s);
   EXPECT_EQ(Codec::decode(mark + "\x08\3\x78\1\0"s).error().detail,
             "a node does not know the field 15: upgrade all nodes");
   EXPECT_EQ(Codec::decode_reply(mark + "\x14\x09\x7C\1\0"s).value().leader, 9U);

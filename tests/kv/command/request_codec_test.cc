@@ -63,7 +63,6 @@ static_assert(DescribesRequest<WithEveryTrait, Txn> && Described<Txn>);
 CAIRN_EXPECT_NEEDED(kName);
 CAIRN_EXPECT_NEEDED(kSubject);
 CAIRN_EXPECT_NEEDED(kJobTimeout);
-CAIRN_EXPECT_NEEDED(first_protocol);
 CAIRN_EXPECT_NEEDED(effect);
 CAIRN_EXPECT_NEEDED(routing_key);
 CAIRN_EXPECT_NEEDED(lane);
@@ -146,54 +145,36 @@ TEST(RequestCodec, EveryMemberOfEveryKind_IsListed_AndArrives) {
     EXPECT_EQ(encode_tagged(request_from(bytes).value()), bytes) << name_of(request);
   }
   for (const Reply& reply : filled(Reply())) {
-    const std::string bytes = encode_tagged(reply), older = encode_positional(reply);
+    const std::string bytes = encode_tagged(reply);
     EXPECT_EQ(encode_tagged(reply_from(bytes).value()), bytes) << reply.index();
-    if (reply.index() >= 8) continue;
-    EXPECT_EQ(encode_positional(reply_from(older).value()), older) << reply.index();
   }
 }
 
-TEST(RequestCodec, Transaction_ArrivesAsItLeft_InBothForms) {
+TEST(RequestCodec, Transaction_ArrivesAsItLeft) {
   const Request sent = Txn{.conditions = {Compare::value_is("a", "x")},
                            .then = {TxnOp::add("n", INT64_MIN)},
                            .otherwise = {TxnOp::list("p/", 0)},
                            .timeout = std::chrono::seconds{-1},
                            .fence = Fence{}};
-  for (const std::string& bytes : {encode_tagged(sent), encode_positional(sent).value()}) {
-    const Txn txn = std::get<Txn>(request_from(bytes).value());
-    EXPECT_EQ(txn.conditions.at(0).field, Compare::Field::kValue);
-    EXPECT_EQ(txn.then.at(0).by, INT64_MIN);
-    EXPECT_EQ(txn.otherwise.at(0).limit, 0u);  // and not the default of its struct
-    EXPECT_TRUE(txn.timeout.over());
-    EXPECT_TRUE(txn.fence);
-  }
+  const Txn txn = std::get<Txn>(request_from(encode_tagged(sent)).value());
+  EXPECT_EQ(txn.conditions.at(0).field, Compare::Field::kValue);
+  EXPECT_EQ(txn.then.at(0).by, INT64_MIN);
+  EXPECT_EQ(txn.otherwise.at(0).limit, 0u);  // and not the default of its struct
+  EXPECT_TRUE(txn.timeout.over());
+  EXPECT_TRUE(txn.fence);
 }
 
 TEST(RequestCodec, Bytes_OfBothForms_NeverChange) {
   const Request usage = UsageRequest{.prefix = "p", .limit = 300, .explain = true};
-  EXPECT_EQ(encode_positional(usage), "\2\1\0\0\0p\x2c\1\0\0\0\0\0\0\0\0\0\0\1"s);
+  const std::string positional = "\2\1\0\0\0p\x2c\1\0\0\0\0\0\0\0\0\0\0\1"s;
+  EXPECT_EQ(encode_tagged(request_from(positional).value()), encode_tagged(usage));
   EXPECT_EQ(encode_tagged(usage), "\x7f\2\x09\1p\x10\xac\2\x20\1\0"s);
   EXPECT_EQ(encode_tagged(Reply(Lease{.id = 5, .keys = {"k"}})), "\x7f\3\x0c\5\x27\5\1k\0"s);
 }
 
-TEST(RequestCodec, PositionalForm_RefusesANewerRequest_AndShortensANewerReply) {
-  EXPECT_FALSE(encode_positional(Request(EventsRequest{.watch = {.initial = true}})));
-  EXPECT_FALSE(encode_positional(Request(LockListRequest{})));
-  EXPECT_EQ(wire_form_of(encode_for_peer(EventsRequest{})), WireForm::kPositional);
-  EXPECT_EQ(wire_form_of(encode_for_peer(LockListRequest{})), WireForm::kTagged);
-
-  const EventBatch plain{.events = {{.item = {"k", "v"}}}};
-  EventBatch rich = plain;
-  rich.events[0].item.ttl = std::chrono::seconds{5};
-  bool plain_is_complete = false, rich_is_complete = true;
-  EXPECT_EQ(encode_positional(rich, &rich_is_complete),
-            encode_positional(plain, &plain_is_complete));
-  EXPECT_TRUE(plain_is_complete && !rich_is_complete);
-}
-
 /// Returns what the earlier build reads, or what it refuses.
 std::string as_read_earlier(const LaterTerms& terms, bool is_reply) {
-  wire_form::Writer<WireForm::kTagged> writer(is_reply);
+  wire_form::Writer writer(is_reply);
   writer.write(terms);
   const std::string bytes = writer.finish();
   wire_form::Reader<WireForm::kTagged> reader(bytes, 1024);
@@ -237,11 +218,10 @@ TEST(RequestCodec, EmptyElements_TakeNoMemoryOutOfProportion) {
 
 TEST(RequestCodec, Bytes_Cut_AreRefused) {
   for (const Request& request : filled(Request())) {
-    for (const std::string& bytes : {encode_tagged(request), encode_for_peer(request)}) {
-      for (std::size_t size = 0; size < bytes.size(); ++size)
-        EXPECT_FALSE(request_from(bytes.substr(0, size))) << name_of(request) << size;
-      EXPECT_FALSE(request_from(bytes + '\0'));
-    }
+    const std::string bytes = encode_tagged(request);
+    for (std::size_t size = 0; size < bytes.size(); ++size)
+      EXPECT_FALSE(request_from(bytes.substr(0, size))) << name_of(request) << size;
+    EXPECT_FALSE(request_from(bytes + '\0'));
   }
 }
 

@@ -89,8 +89,6 @@ TEST_F(HoldingsTest, BelowLevelFive_OneUserTakesAll_AsInEarlierReleases) {
   raise_to(kAccessLevel);
   EXPECT_EQ(fill_keys(kAnn), 100);
   EXPECT_EQ(refusal_.member, "");
-  acquire(kAnn, "lock");
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kCoordinationLevel);
 }
 
 TEST_F(HoldingsTest, Release_GoesWhenNoKeyHasRoom) {
@@ -162,16 +160,6 @@ TEST_F(HoldingsTest, LocksAndLeases_CountForTheirUser_UpToItsLimits) {
   EXPECT_EQ(held(kAnn, kHeldLockBytes), 0u);
   EXPECT_EQ(held(kBob, kHeldLockBytes), 1 + 1500 + 32u);
   expect_replicable();
-}
-
-TEST_F(HoldingsTest, Backup_NeedsLevelFiveOnlyForALockThatNamesItsUser) {
-  raise_to(kFifthLevel);
-  keyed_put(kAnn);
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kFirstLevel);
-  acquire(0, "of the program");
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kCoordinationLevel);
-  acquire(kAnn, "of a user");
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kFifthLevel);
 }
 
 TEST_F(HoldingsTest, Sessions_OfOneUser_LeaveAPlace_AndKeepBoundedAnswers) {

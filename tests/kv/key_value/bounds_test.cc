@@ -110,28 +110,5 @@ TEST_P(Contract, List_WithBounds_SeesOwnWrites_AndConflictsOnlyBetweenThem) {
   }
 }
 
-TEST(Bounds, BeforeTheirLevel_AreRefused_AndNothingIsDeleted) {
-  sim::Cluster cluster(1, {.adjust = [](Options& o) {
-                         o.partitions = 2;
-                         if (o.node_id == 3) o.feature_level = 6;
-                       }});
-  ASSERT_TRUE(cluster.start());
-  ASSERT_TRUE(takes_transactions(cluster.node(1)));
-  for (const std::string p : {"{one}/", "all/"}) {
-    put_letters(cluster.node(1), p);
-    const auto move_first = [&](Transaction& t) {
-      t.put(p + "copy", t.list(p, 1, {.start = p + "c"}).at(0).value);
-    };
-    for (const std::uint64_t id : {1, 2, 3}) {
-      KeyValue& kv = cluster.node(id);
-      EXPECT_EQ(outcome_of(kv.remove_prefix(p, {.end = p + "b"})), "upgrade_pending");
-      EXPECT_EQ(outcome_of(kv.txn({.then = {TxnOp::list(p, 9, {.end = p + "b"})}})),
-                "upgrade_pending");
-      EXPECT_EQ(outcome_of(kv.transact(move_first)), "upgrade_pending");
-    }
-    EXPECT_EQ(letters_at(cluster.node(1), p), "abcdef");
-  }
-}
-
 }  // namespace
 }  // namespace cairn::kv

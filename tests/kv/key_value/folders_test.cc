@@ -33,17 +33,13 @@ TEST(FoldersOfASnapshot, AreThoseOfItsRevision) {
   EXPECT_EQ(snapshot.scan({.delimiter = "/"}).value().prefixes, (Names{"a/", "b/"}));
 }
 
-/// The parameter is the cluster's feature level.
-class RandomFolders : public testing::TestWithParam<std::uint32_t> {
+class RandomFolders : public testing::Test {
  protected:
   static std::uint64_t seed() {
     const char* const given = std::getenv("CAIRN_SEED");
     return given != nullptr ? std::stoull(given) : 1;
   }
-  static void adjust(Options& options) {
-    options.partitions = 2;
-    options.feature_level = GetParam();
-  }
+  static void adjust(Options& options) { options.partitions = 2; }
   void SetUp() override {
     std::cout << "seed " << seed() << '\n';
     ASSERT_TRUE(cluster_.start());
@@ -129,7 +125,7 @@ class RandomFolders : public testing::TestWithParam<std::uint32_t> {
   std::size_t folders_ = 0;
 };
 
-TEST_P(RandomFolders, EqualAFoldedFullList_AlsoDuringASplit) {
+TEST_F(RandomFolders, EqualAFoldedFullList_AlsoDuringASplit) {
   KeyValue& kv = cluster_.node(1);
   kv.history({.change = HistorySettings{.window = 1h}}).value();
   const Credentials ann = user_with_scattered_rights();
@@ -152,7 +148,7 @@ TEST_P(RandomFolders, EqualAFoldedFullList_AlsoDuringASplit) {
   EXPECT_GT(folders_, 150u);
 }
 
-TEST_P(RandomFolders, ThatAreLargerThanAPage_ComeInOneAnswer) {
+TEST_F(RandomFolders, ThatAreLargerThanAPage_ComeInOneAnswer) {
   WriteBatch batch;
   for (int i = 0; i < 1000; ++i) batch.put(std::to_string(i % 10) + "/" + std::to_string(i), "");
   cluster_.node(1).write(batch).value();
@@ -162,8 +158,6 @@ TEST_P(RandomFolders, ThatAreLargerThanAPage_ComeInOneAnswer) {
     EXPECT_FALSE(page.next);
   }
 }
-
-INSTANTIATE_TEST_SUITE_P(Level, RandomFolders, testing::Values(8U, 9U));
 
 }  // namespace
 }  // namespace cairn::kv

@@ -91,17 +91,5 @@ TEST_P(Contract, Result_OfADeclaredTransaction_ComesOnlyWithSuccess) {
   EXPECT_EQ(kv().txn(create).value().result, "");
 }
 
-TEST(Result, BeforeItsLevel_IsRefusedOnlyIfItMustBeKept) {
-  sim::Cluster cluster(1, {.adjust = [](Options& o) { o.feature_level = 6; }});
-  ASSERT_TRUE(cluster.start());
-  KeyValue& kv = cluster.node(1);
-  ASSERT_TRUE(takes_transactions(kv));
-  kv.put("q/1", "first").value();
-  const auto kept = kv.transact(take_head_of("q/"), {"id"});
-  ASSERT_EQ(outcome_of(kept), "upgrade_pending");
-  EXPECT_EQ(kept.error().committed, Committed::kNo);
-  EXPECT_EQ(kv.transact(take_head_of("q/")).value().result, "first");
-}
-
 }  // namespace
 }  // namespace cairn::kv

@@ -13,11 +13,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-sim::Cluster service_cluster(std::uint32_t feature_level = 0) {
-  sim::Cluster cluster(1, {.adjust = [feature_level](Options& options) {
-                         options.partitions = 4;
-                         options.feature_level = feature_level;
-                       }});
+sim::Cluster service_cluster() {
+  sim::Cluster cluster(1, {.adjust = [](Options& options) { options.partitions = 4; }});
   EXPECT_TRUE(cluster.start());
   EXPECT_TRUE(takes_transactions(cluster.node(1)));
   return cluster;
@@ -82,16 +79,6 @@ TEST(KeepTtl, KeepsWhatAKeyHas_AndOtherwiseSetsWhatIsGiven) {
   EXPECT_TRUE(cluster.failures().empty()) << cluster.failures().front();
 }
 
-TEST(KeepTtl, BelowItsFeatureLevel_IsRefused) {
-  sim::Cluster cluster = service_cluster(7);
-  Txn hit;
-  for (int i = 0; i < 8; ++i) {
-    hit.then.push_back(TxnOp::add("hits/" + std::to_string(i), 1).keeping_ttl());
-    EXPECT_EQ(outcome_of(cluster.node(1).txn(hit)), "upgrade_pending");
-  }
-  EXPECT_TRUE(cluster.node(1).scan({.prefix = "hits/"}).value().items.empty());
-}
-
 TEST(RunWithLock, StartsTheTaskAnew_AfterTheLockWasLost) {
   sim::Cluster cluster = service_cluster();
   KeyValue& kv = cluster.node(1);
@@ -153,10 +140,13 @@ TEST_F(EmbeddedService, Errors_NameOptions_UnlessTheyAreKvds) {
   EXPECT_NE(open(of_kvd).change_members(grow).error().detail.find("with --peer"),
             std::string::npos);
   put("raises", "the feature level");
-  ASSERT_TRUE(eventually(store(), [&] { return store().status().feature_level > 5; }));
+  ASSERT_TRUE(eventually(store(), [&] { return store().status().feature_level > 10; }));
   close();
   Options lowered = options();
-  lowered.feature_level = 5;
+  lowered.feature_level = 9;
+  EXPECT_NE(Store::open(lowered).error().detail.find("remove it under the old version first"),
+            std::string::npos);
+  lowered.feature_level = 10;
   const std::string refused = Store::open(lowered).error().detail;
   EXPECT_NE(refused.find("remove Options::feature_level"), std::string::npos) << refused;
 }

@@ -194,53 +194,6 @@ TEST(Leases, ALeaseHoldsKeysOfAllPartitions_UntilItIsRevokedOrExpires) {
   }
 }
 
-TEST(Leases, BelowLevel5_ALeaseFollowsItsFirstKey_ThroughAnyNode) {
-  LeaseStory story(1, 5, 4);
-  ASSERT_TRUE(story.begin(kAccessLevel));
-  for (NodeId at = 1; at <= 5; ++at) {
-    const LeaseId id = story.grant(at, seconds{2});
-    const std::string name = "n" + std::to_string(at) + "/";
-    const std::string key = story.key_in((home_of(id) + 1) % 4, name);
-    ASSERT_FALSE(story.put_with(at, key, {.lease = id}));
-    for (const std::uint32_t ahead : {0u, 2u})
-      EXPECT_EQ(story.put_with(at, story.key_in((home_of(id) + ahead) % 4, name), {.lease = id}),
-                Errc::kCrossPartition);
-    for (NodeId other = 1; other <= 5; ++other) {
-      story.world.run_for(milliseconds{600});
-      ASSERT_TRUE(story.lease(other, LeaseAction::kKeepAlive, id));
-      EXPECT_EQ(story.lease(other, LeaseAction::kInspect, id).value().keys, std::vector{key});
-    }
-    if (at % 2 == 0) {
-      ASSERT_TRUE(story.lease(at, LeaseAction::kRevoke, id));
-    } else {
-      const Time renewed = story.world.now();
-      EXPECT_GE(story.removal_of(key) - renewed, seconds{2});
-      story.world.run_for(milliseconds{300});
-    }
-    EXPECT_EQ(story.get(at, key), "-");
-    EXPECT_EQ(code_of(story.lease(at, LeaseAction::kInspect, id)), Errc::kLeaseNotFound);
-    EXPECT_EQ(story.put_with(at % 5 + 1, key, {.lease = id}), Errc::kLeaseNotFound);
-  }
-}
-
-TEST(Leases, BelowLevel5_TwoPartitionsRaceForALease_OneGetsIt) {
-  LeaseStory story(2, 3, 3);
-  ASSERT_TRUE(story.begin(kAccessLevel));
-  for (std::uint32_t round = 0; round < 6; ++round) {
-    const LeaseId id = story.grant(1, seconds{30});
-    const auto one = story.world.put(2, story.key_in(round % 3), "v", {.lease = id});
-    const auto other = story.world.request(3, Txn{.then = {{.kind = TxnOp::Kind::kPut,
-                                                            .key = story.key_in((round + 1) % 3),
-                                                            .lease = id}}});
-    const auto first = code_of(story.finish(one)), second = code_of(story.finish(other));
-    EXPECT_EQ(first ? first : second, Errc::kCrossPartition);
-    EXPECT_FALSE(first && second);
-  }
-  const LeaseId near = story.grant(1, seconds{30}, story.key_in(1));
-  EXPECT_EQ(story.put_with(1, story.key_in(0), {.lease = near}), Errc::kCrossPartition);
-  EXPECT_FALSE(story.put_with(1, story.key_in(1), {.lease = near}));
-}
-
 TEST(Leases, BadInput_IsRefused_AndNothingIsDone) {
   LeaseStory story(1, 1, 2);
   ASSERT_TRUE(story.begin());

@@ -178,13 +178,8 @@ TEST(Quota, ComesWithASnapshot_AndWithABackup) {
   EXPECT_TRUE(verify_directory(disk, "node").value().findings.empty());
 }
 
-TEST(Quota, WaitsForTheUpgrade_AndRefusesWhatMakesNoSense) {
+TEST(Quota, RefusesWhatMakesNoSense) {
   QuotaStory story(6, 3, 1);
-  story.world.offer_level(3, kCoordinationLevel);
-  ASSERT_TRUE(story.up());
-  EXPECT_EQ(outcome_of(story.finish(story.world.request(1, QuotaRequest{}))), "upgrade_pending");
-  ASSERT_TRUE(story.world.stop(3));
-  story.world.offer_level(3, kNewestLevel);
   ASSERT_TRUE(story.begin());
   EXPECT_EQ(outcome_of(story.set("q/", {})), "bad_request");
   EXPECT_EQ(outcome_of(story.set(std::string(5000, 'q'), 1)), "key_too_large");

@@ -50,12 +50,18 @@ class DoorTest : public testing::Test {
   std::optional<TestCluster> cluster_;
 };
 
-TEST_F(DoorTest, ClientOfTheFirstVersion_IsAnsweredInIt) {
+TEST_F(DoorTest, ClientBelowVersion4_IsToldToUpgrade_AndLaterOnesAreServed) {
   start(1);
-  RawClient client = dial();
-  EXPECT_EQ(client.hello({.protocol_max = 1}).value().protocol, 1);
-  client.ask(put(1, "k", "v"));
-  EXPECT_TRUE(std::holds_alternative<Written>(client.answer().value().body));
+  for (const std::uint16_t version : {1, 3, 4}) {
+    RawClient client = dial();
+    EXPECT_EQ(client.hello({1, version}).value().protocol, version);
+    client.ask(put(1, "k", "v"));
+    const door::Reply reply = client.answer().value();
+    if (version == 4)
+      EXPECT_TRUE(std::holds_alternative<Written>(reply.body));
+    else
+      EXPECT_TRUE(std::get<Failure>(reply.body).error.detail.ends_with("with a newer library"));
+  }
 }
 
 TEST_F(DoorTest, CodedRequest_ThatMakesNoSense_IsRefusedInWords) {

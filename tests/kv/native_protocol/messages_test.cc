@@ -110,18 +110,13 @@ TEST(DoorMessages, Hellos_ComeBack) {
   EXPECT_EQ(server->map, hello.map);
 }
 
-TEST(DoorMessages, MapAfterAMerge_ComesBack_AndOlderClientsGetTheNewOwnersLeader) {
+TEST(DoorMessages, MapAfterAMerge_ComesBack) {
   ClusterMap merged = some_map();
   merged.partitions[1] = {3, 9, {3}};
   merged.partition_map = PartitionMap::make(2, {}, {{1, {{0, UINT64_MAX}}}, {2}}).value();
   std::string frame;
   encode(merged, kEnvelope, frame);
   EXPECT_EQ(decode_cluster_map(payload_of(frame, net::FrameType::kClusterMap)), merged);
-  merged.founding_partitions = 3;
-  const ClusterMap older = as_founded(merged);
-  ASSERT_EQ(older.partition_map, PartitionMap::founding(3, {}));
-  EXPECT_EQ(older.partitions[1].leader, 1U);
-  EXPECT_GT(older.partitions[1].term, 9U);
 }
 
 TEST(DoorMessages, Map_AndGoodbye_ComeBack) {

@@ -40,23 +40,24 @@ class FeatureLevelsTest : public test::Bench {
 TEST_F(FeatureLevelsTest, ALimitOnlyLowersTheOffer) {
   EXPECT_EQ(limited_to(0).offered(), kNewestLevel);
   EXPECT_EQ(limited_to(65'537).offered(), kNewestLevel);
-  FeatureLevels held = limited_to(kFirstLevel);
-  EXPECT_THAT(refusal(held, kNewestLevel), testing::HasSubstr("node 1 offers 1"));
+  FeatureLevels held = limited_to(kTenthLevel);
+  EXPECT_THAT(refusal(held, kNewestLevel), testing::HasSubstr("node 1 offers 10"));
 }
 
-TEST_F(FeatureLevelsTest, AnOlderPeerIsLetInAndHoldsBackOnlyNewerCommands) {
+TEST_F(FeatureLevelsTest, APeerOfLevel10IsLetInAndHoldsBackOnlyNewerCommands) {
   FeatureLevels levels = limited_to(0);
-  EXPECT_FALSE(levels.refuses(peer_offering(kFirstLevel)));
-  levels.connected(peer_offering(kFirstLevel));
-  EXPECT_EQ(refusal(levels, kFirstLevel), "none");
-  EXPECT_THAT(refusal(levels, kNewestLevel), testing::HasSubstr("node 2 offers 1"));
+  EXPECT_TRUE(levels.refuses(peer_offering(kNinthLevel)));
+  EXPECT_FALSE(levels.refuses(peer_offering(kTenthLevel)));
+  levels.connected(peer_offering(kTenthLevel));
+  EXPECT_EQ(refusal(levels, kTenthLevel), "none");
+  EXPECT_THAT(refusal(levels, kNewestLevel), testing::HasSubstr("node 2 offers 10"));
   levels.connected(peer_offering(kNewestLevel));
   EXPECT_EQ(refusal(levels, kNewestLevel), "none");
 }
 
 TEST_F(FeatureLevelsTest, APeerThatIsAwayIsLeftToTheLeader) {
   FeatureLevels levels = limited_to(0);
-  levels.connected(peer_offering(kFirstLevel));
+  levels.connected(peer_offering(kTenthLevel));
   peer_connected = false;
   EXPECT_EQ(refusal(levels, kNewestLevel), "none");
 }
@@ -68,9 +69,9 @@ TEST_F(FeatureLevelsTest, FoundersOffers_CountWhileTheyConnectAgain_UnlessOneIsL
   EXPECT_EQ(levels.agreed(), kFirstLevel) << "the cluster is not founded yet";
   levels.attach(nullptr);
   EXPECT_EQ(levels.agreed(), kNewestLevel);
-  levels.connected(peer_offering(kFirstLevel));
+  levels.connected(peer_offering(kTenthLevel));
   levels.connected(peer_offering(kNewestLevel));
-  EXPECT_EQ(levels.agreed(), kFirstLevel);
+  EXPECT_EQ(levels.agreed(), kTenthLevel);
 }
 
 }  // namespace

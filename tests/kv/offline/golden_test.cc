@@ -5,7 +5,6 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
-#include <set>
 
 #include "kv/engine/storage/common/hash.h"
 #include "kv/offline/restore/restore.h"
@@ -79,8 +78,8 @@ void expect_sound_groups(Node& node, FeatureLevel level) {
 }
 
 // The kvd of that release wrote these directories and was killed: tests/process/old_release.py.
-TEST(Golden, ClusterOfAnOlderRelease_GoesOn_AtItsLevelOrTheNewest) {
-  for (const FeatureLevel level : {kFirstLevel, kNewestLevel}) {
+TEST(Golden, ClusterOfAnOlderRelease_GoesOn_AtLevel10OrTheNewest) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     Story story(level, 3);
     for (NodeId id = 1; id <= 3; ++id) {
       story.world.disk(id).load(golden_node("cluster-6c6af68/" + std::to_string(id)));
@@ -134,8 +133,8 @@ void expect_every_table(Story& story) {
   expect_history_and_policy_of_second_release(story);
 }
 
-TEST(Golden, ClusterOfTheSecondRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
-  for (const FeatureLevel level : {kAccessLevel, kNewestLevel}) {
+TEST(Golden, ClusterOfTheSecondRelease_KeepsEveryTable_AtLevel10OrTheNewest) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     Story story(level, 3);
     for (NodeId id = 1; id <= 3; ++id) {
       story.world.disk(id).load(golden_node("cluster-3cf798d/" + std::to_string(id)));
@@ -166,14 +165,10 @@ void expect_third_release(const std::string& when, std::size_t partitions, Featu
   ASSERT_TRUE(story.world.run_until(settled, seconds{30}) && story.at_level(level));
   expect_every_table(story);
   story.converge();
-  // That release reads version 2 of the identity, and stops at a newer one.
-  for (NodeId id = 1; id <= 3; ++id)
-    EXPECT_EQ(story.world.disk(id).image().files.at("node/identity")[10],
-              level == kFifthLevel ? 2 : 3);
 }
 
-TEST(Golden, ReshardedClusterOfTheThirdRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
-  for (const FeatureLevel level : {kFifthLevel, kNewestLevel}) {
+TEST(Golden, ReshardedClusterOfTheThirdRelease_KeepsEveryTable_AtLevel10OrTheNewest) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     expect_third_release("merged", 3, level);
     expect_third_release("handover", 4, level);
   }
@@ -196,8 +191,8 @@ void expect_tables_of_fourth_release(Story& story, const std::string& replace_af
   EXPECT_EQ(story.ask(1, ConfigRequest{}).value().versions.at(0).values, settings);
 }
 
-TEST(Golden, ClusterOfTheFourthRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
-  for (const FeatureLevel level : {kSixthLevel, kNewestLevel}) {
+TEST(Golden, ClusterOfTheFourthRelease_KeepsEveryTable_AtLevel10OrTheNewest) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     Story story(level, 3);
     load_whole_cluster(story, "cluster-63f4cf4a", level);
     ASSERT_TRUE(story.up() && story.at_level(level));
@@ -206,16 +201,13 @@ TEST(Golden, ClusterOfTheFourthRelease_KeepsEveryTable_AtItsLevelOrTheNewest) {
     story.converge();
     for (NodeId id = 1; id <= 3; ++id) {
       expect_sound_groups(story.world.node(id), level);
-      if (level != kSixthLevel) continue;
-      // That release reads version 3 of the identity, and stops at a newer one.
-      EXPECT_EQ(story.world.disk(id).image().files.at("node/identity")[10], 3);
     }
   }
 }
 
 // Node 4 was killed first, so its directory still has the replica that node 1 has taken over.
 TEST(Golden, ClusterThatHasReplacedANode_ServesWithoutIt_AndTakesItBack) {
-  for (const FeatureLevel level : {kSixthLevel, kNewestLevel}) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     Story story(level, 4, [](Options& o) { o.replace_after = seconds{5}; });
     load_whole_cluster(story, "cluster-63f4cf4a-replaced", level);
     for (NodeId id = 1; id <= 3; ++id) ASSERT_TRUE(story.world.start(id));
@@ -288,7 +280,7 @@ void expect_dead_values_to_be_collected(Story& story) {
 }
 
 TEST(Golden, ClusterOfTheFifthRelease_KeepsItsLargeValues_AndCollectsTheDeadOnes) {
-  for (const FeatureLevel level : {kSeventhLevel, kNewestLevel}) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     Story story(level, 3);
     load_whole_cluster(story, "cluster-4f4d1fe0", level);
     ASSERT_TRUE(story.up() && story.at_level(level));
@@ -353,6 +345,8 @@ TEST(Golden, BackupOfVersion1_IsRestored) {
   Story story(2, 1);
   restore_golden(story, "backup");
   ASSERT_TRUE(story.up());
+  for (const Node::GroupStatus& status : story.world.node(1).groups())
+    EXPECT_GE(story.world.node(1).engine()->level(status.group), kTenthLevel) << "it is ready";
   expect_golden(story);
 }
 
@@ -363,8 +357,8 @@ TEST(Golden, CompressedBackupOfTheFourthRelease_IsRestoredWithEveryTable) {
   expect_tables_of_fourth_release(story, "1h");
 }
 
-TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtItsLevelOrTheNewest) {
-  for (const FeatureLevel level : {kSeventhLevel, kNewestLevel}) {
+TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtLevel10OrTheNewest) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     Story story(level, 3);
     for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
     restore_golden(story, "backup-4f4d1fe0");
@@ -375,8 +369,8 @@ TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtItsLevelOrTh
   }
 }
 
-void expect_every_table_and_a_long_lease(const std::string& release, FeatureLevel its_level) {
-  for (const FeatureLevel level : std::set{its_level, kNewestLevel}) {
+void expect_every_table_and_a_long_lease(const std::string& release) {
+  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
     for (const bool restores : {false, true}) {
       Story story(level, 3);
       for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
@@ -395,19 +389,19 @@ void expect_every_table_and_a_long_lease(const std::string& release, FeatureLeve
 }
 
 TEST(Golden, ClusterAndBackupOfTheSixthRelease_KeepEveryTable_AndALeaseOfAYear) {
-  expect_every_table_and_a_long_lease("fa13db68", kEighthLevel);
+  expect_every_table_and_a_long_lease("fa13db68");
 }
 
 TEST(Golden, ClusterAndBackupOfTheSeventhRelease_KeepEveryTable_AndALeaseOfAYear) {
-  expect_every_table_and_a_long_lease("02a2d591", kNinthLevel);
+  expect_every_table_and_a_long_lease("02a2d591");
 }
 
 TEST(Golden, ClusterAndBackupOfTheEighthRelease_KeepEveryTable_AndALeaseOfAYear) {
-  expect_every_table_and_a_long_lease("b518b176", kTenthLevel);
+  expect_every_table_and_a_long_lease("b518b176");
 }
 
 TEST(Golden, ClusterAndBackupOfTheNinthRelease_KeepEveryTable_AndALeaseOfAYear) {
-  expect_every_table_and_a_long_lease("01b90243", kTenthLevel);
+  expect_every_table_and_a_long_lease("01b90243");
 }
 
 TEST(Golden, LogOfVersion1_IsDumped) {

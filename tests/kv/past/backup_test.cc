@@ -63,7 +63,7 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   ASSERT_TRUE(old.up() && old.at_level());
   const Furnished furnished(old);
   const std::string backup = take_backup(old, 1).value();
-  EXPECT_EQ(backup[kVersionOffset], kFifthLevel);  // its old items may record a ttl
+  EXPECT_EQ(backup[kVersionOffset], kTenthLevel);
 
   Story fresh(Story::newest(2, 1));
   restore_alone(fresh, backup);
@@ -112,20 +112,17 @@ TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
   EXPECT_TRUE(fresh.ask(1, eves).value().granted);
 }
 
-TEST(BackupAtLevel3, OfPlainItems_IsOfLevel1_AndIsCountedAnew) {
+TEST(BackupAtLevel3, OfPlainItems_IsOfLevel10_AndKeepsItsCounts) {
   Story old(Story::newest(3, 1));
   ASSERT_TRUE(old.up() && old.at_level());
   ASSERT_TRUE(old.ask(1, Txn{.then = {TxnOp::put("a/1", "v"), TxnOp::put("a/2", "v")}}));
   const std::string backup = take_backup(old, 1).value();
-  EXPECT_EQ(backup[kVersionOffset], kFirstLevel);
+  EXPECT_EQ(backup[kVersionOffset], kTenthLevel);
 
   Story fresh(4, 1);
   restore_alone(fresh, backup);
   ASSERT_TRUE(fresh.up());
   EXPECT_EQ(fresh.get(1, "a/1"), "v");
-  ASSERT_TRUE(fresh.world.stop(1));
-  fresh.world.offer_level(1, kNewestLevel);
-  ASSERT_TRUE(fresh.up() && fresh.at_level());
   EXPECT_EQ(fresh.ask(1, UsageRequest{.prefix = "a/"}).value().total.bytes, 8u);
 }
 

@@ -86,11 +86,8 @@ TEST_F(HistoryBlocksTest, WhatLevel3Stored_StaysReadable_AndExpiresFirst) {
   put_versions(20);
   change({remove("k")});
   put_versions(5);
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kCoordinationLevel);
   run(raise_to(kHistoryBlocksLevel));
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kCoordinationLevel);
   put_versions(40);
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kHistoryBlocksLevel);
   ASSERT_TRUE(flush());
   reopen();
   put_versions(3);

@@ -131,7 +131,6 @@ TEST_F(HistoryTest, TurnedOff_GoesInBoundedSteps) {
   EXPECT_TRUE(run(expire_history()).more);
   EXPECT_FALSE(run(expire_history()).more);
   EXPECT_EQ(history().bytes, 0u);
-  EXPECT_EQ(engine_->backup_level(kGroup).value(), kFirstLevel);
 }
 
 TEST_F(HistoryTest, SuggestedSettings_YieldToChosenOnes) {

@@ -260,21 +260,11 @@ TEST(Lists, AReplicaThatLeavesTakesItsPinsAlong) {
   EXPECT_EQ(story.page(leader, *first.next).items.front().key, "k/d");
 }
 
-TEST(Lists, WhileAMemberIsOldCursorsArePlain_AndPlainOnesGoOnWorking) {
+TEST(Lists, PlainCursorOfAnOlderRelease_GoesOnWorking) {
   ListStory story(Story::options(12));
-  story.world.offer_level(1, kNewestLevel);
-  story.world.offer_level(2, kNewestLevel);
   ASSERT_TRUE(story.up());
   story.fill(1, "1");
-  const std::string plain = *story.page(1).next;
-  EXPECT_EQ(plain, encode_cursor({0, "k/c"}));
-  EXPECT_EQ(story.pins(), 0);
-
-  ASSERT_TRUE(story.world.stop(3));
-  story.world.offer_level(3, kNewestLevel);
-  ASSERT_TRUE(story.world.start(3));
-  ASSERT_TRUE(story.ready() && story.at_level());
-  const ScanResult second = story.page(1, plain);
+  const ScanResult second = story.page(1, encode_cursor({0, "k/c"}));
   EXPECT_EQ(second.items.front().key, "k/d");
   story.fill(1, "2");
   EXPECT_EQ(values_of(story.page(3, *second.next)), "111");

@@ -95,7 +95,7 @@ TEST(Rpc, Refusal_KeepsItsReason_WhateverItsText) {
   Error moved = keys_moved();
   moved.detail += "; and a hint";
   EXPECT_TRUE(is_moved(round(Refusal{moved}).error));
-  EXPECT_FALSE(is_moved(round(Refusal{no_leader(std::string(kMovedDetail))}).error));
+  EXPECT_FALSE(is_moved(round(Refusal{no_leader(keys_moved().detail)}).error));
 }
 
 TEST(Rpc, Refusal_OfAnEarlierRelease_GetsItsReasonFromItsText) {

@@ -187,6 +187,17 @@ TEST(MovingLeasesTest, LeaseOfLevelFourWithKeysElsewhere_FollowsThemToItsHomeAnd
   ASSERT_TRUE(s.begin(4));
   LeaseId id = 0;
   while (id == 0 || home_of(id) != 0) id = s.grant(1, seconds{60});
+  // These are the entries by which 0.2.0 bound a lease to another partition.
+  const auto log = [&s](std::uint32_t partition, const LeaseCommand& step) {
+    const auto send = [=](Node& node, const Callback<Answer>& done) {
+      node.client_command(lease_table_command(step), partition, {}, done);
+    };
+    return report_of(s.finish(s.world.call<Answer>(1, send))).value().leases.front();
+  };
+  const auto branch = log(1, {.kind = LeaseCommand::Kind::kPrepare, .id = id, .ttl_ms = 60'000});
+  const LeaseCommand bind{
+      .kind = LeaseCommand::Kind::kBind, .id = id, .partition = 1, .revision = branch.branch};
+  ASSERT_EQ(log(0, bind).state, LeaseState::kElsewhere);
   std::vector<std::string> keys;
   for (const char* prefix : {"a", "b", "c", "d", "e", "f"})
     ASSERT_EQ(s.put_with(1, keys.emplace_back(s.key_in(1, prefix)), {.lease = id}), std::nullopt);

@@ -147,7 +147,7 @@ TEST(BackupStops, OfARollingRestartUnderLoad_TellOfNoWorkLeft) {
 }
 
 TEST(BackupOracles, AFolderThatVerifyRefuses_IsAFailure_UnlessItHasNoFullBackup) {
-  World world(world_of_level(kNewestLevel, 1));
+  World world(world_of(1));
   BackupPasts pasts(world);
   pasts.expect_real_states({});
   EXPECT_EQ(world.failures().size(), 0u);
@@ -156,7 +156,7 @@ TEST(BackupOracles, AFolderThatVerifyRefuses_IsAFailure_UnlessItHasNoFullBackup)
 }
 
 TEST(BackupOracles, ABackupFromAfterARollback_MustNotBePrunedEarly) {
-  World world(world_of_level(kNewestLevel, 1));
+  World world(world_of(1));
   const BackupPlan plan{.dir = "b", .keep = 1};
   KeptBackups kept(world, plan);
   wal::MemoryFileSystem& disk = world.disk(1);

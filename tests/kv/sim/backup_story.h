@@ -15,17 +15,14 @@ namespace cairn::kv::sim {
 
 using Names = std::vector<std::string>;
 
-inline WorldOptions world_of_level(FeatureLevel level, std::size_t nodes,
-                                   std::uint64_t seed = seeds(1)[0]) {
+inline WorldOptions world_of(std::size_t nodes, std::uint64_t seed = seeds(1)[0]) {
   WorldOptions options = Story::options(seed, nodes);
-  options.level = level;
   options.wall_offset_ms_max = 0;
   return options;
 }
 
 struct BackupStory : Story {
-  explicit BackupStory(std::size_t nodes, FeatureLevel level = kNewestLevel)
-      : Story(world_of_level(level, nodes)) {
+  explicit BackupStory(std::size_t nodes) : Story(world_of(nodes)) {
     bucket.create_directories("b").value();
   }
 

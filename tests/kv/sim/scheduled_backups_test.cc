@@ -10,27 +10,25 @@ namespace cairn::kv::sim {
 namespace {
 
 TEST(ScheduledBackups, UnshippedFilesOfAnAbandonedPastStay_WhileShippedOnesGiveWay) {
-  for (const FeatureLevel level : {kNinthLevel, kNewestLevel}) {
-    BackupStory s(1, level);
-    s.start_and_catch_up();
-    s.save("shared");
-    s.stop({1});
-    const std::string shipped = s.files(".changes").front();
-    const auto copy = s.world.disk(1).image();
-    s.start_and_catch_up();
-    s.ship_fails = true;
-    s.save("abandoned");
-    const std::string unshipped = s.files(".changes").back();
-    s.put_back(copy);
-    s.ship_fails = false;
-    s.start_and_catch_up();
-    s.run_short();
-    s.save("later", 2);
-    ASSERT_TRUE(s.finish(s.world.request(1, BeginBackupRequest{.by_schedule = true})));
-    s.save("later", 2);
-    EXPECT_FALSE(s.has(shipped));
-    EXPECT_TRUE(s.has(unshipped));
-  }
+  BackupStory s(1);
+  s.start_and_catch_up();
+  s.save("shared");
+  s.stop({1});
+  const std::string shipped = s.files(".changes").front();
+  const auto copy = s.world.disk(1).image();
+  s.start_and_catch_up();
+  s.ship_fails = true;
+  s.save("abandoned");
+  const std::string unshipped = s.files(".changes").back();
+  s.put_back(copy);
+  s.ship_fails = false;
+  s.start_and_catch_up();
+  s.run_short();
+  s.save("later", 2);
+  ASSERT_TRUE(s.finish(s.world.request(1, BeginBackupRequest{.by_schedule = true})));
+  s.save("later", 2);
+  EXPECT_FALSE(s.has(shipped));
+  EXPECT_TRUE(s.has(unshipped));
 }
 
 TEST(ScheduledBackups, AFormerWriterThatSeesNoFork_KeepsTheFilesOfAnAbandonedPast) {
@@ -80,23 +78,6 @@ TEST(ScheduledBackups, ALoneNodeWithNoRoomToShowItsFork_KeepsTheFilesOfAnAbandon
   s.save("later", 2);
   EXPECT_FALSE(s.has(shared));
   EXPECT_TRUE(s.has(abandoned));
-}
-
-TEST(ScheduledBackups, FilesOfLevel9ThatWereNeverShipped_GiveWayOnlyBehindANewBackup) {
-  BackupStory s(1, kNinthLevel);
-  s.start_and_catch_up();
-  s.ship_fails = true;
-  s.save("a");
-  s.stop({1});
-  const std::string unshipped = s.files(".changes").back();
-  s.ship_fails = false;
-  s.world.offer_level(1, kNewestLevel);
-  s.start_and_catch_up();
-  s.run_short();
-  s.save("b", 2);
-  EXPECT_TRUE(s.has(unshipped));
-  ASSERT_TRUE(s.finish(s.world.request(1, BeginBackupRequest{.by_schedule = true})));
-  s.await([&] { return !s.has(unshipped); });
 }
 
 TEST(ScheduledBackups, FilesFromBeforeShippingBegan_GiveWayBehindANewBackup) {
@@ -309,18 +290,6 @@ TEST(ScheduledBackups, InACopyOfACluster_ANodeSparesTheOriginalsFiles_WhenAnothe
   EXPECT_TRUE(s.has(of_original, writer));
 }
 
-TEST(ScheduledBackups, AtLevel9_RestartsOfferTheUnshippedBackupAgain) {
-  BackupStory s(1, kNinthLevel);
-  s.plan.changes_every = {};
-  s.ship_fails = true;
-  for (int run = 0; run < 3; ++run) {
-    s.start();
-    s.await([&] { return s.status_says("the bucket is away"); });
-    s.stop({1});
-  }
-  EXPECT_EQ(s.files(".cairn").size(), 1u);
-}
-
 TEST(ScheduledBackups, OrdersAtAnotherNodeDoNotStarveTheWritersDirectory) {
   BackupStory s(3);
   s.plan.every = seconds{10};
@@ -375,7 +344,7 @@ TEST(ScheduledBackups, AFileThatTheStatusLacks_IsOfTheSamePastAfterLostEvents) {
 }
 
 TEST(ScheduledBackups, PruningReadsNoWholeBackup_SoItCannotHoldAStopUp) {
-  BackupStory s(1, kNinthLevel);
+  BackupStory s(1);
   s.start_and_catch_up();
   raft::Random random = s.world.random("values");
   std::string value(500'000, 'v');
@@ -413,13 +382,6 @@ TEST(ScheduledBackups, AllNodesStopAtOnce_AndNoWriteIsCalledUnshippedAfterwards)
         return s.status_says("all writes are shipped");
       },
       milliseconds{1});
-}
-
-TEST(ScheduledBackups, TheOraclesHoldAtLevel9_AndThroughAnUpgrade) {
-  for (const std::uint64_t seed : seeds(3)) {
-    Story s(world_of_level(kNinthLevel, seed % 3 + 1, seed));
-    EXPECT_GT(play_continuous_backup(s.world)["oracle-backup-restores"], 0u);
-  }
 }
 
 TEST(RestoreTarget, ANodeThatWinsTheLock_IsNotLeftMarkedAsUnfinished) {

@@ -40,9 +40,8 @@ class CompressionTest : public StoreFixture {
   void expect_all(const std::string& prefix) {
     for (std::size_t i = 0; i < kItems; ++i) ASSERT_EQ(get(prefix + std::to_string(i)), text_of(i));
   }
-  Options at(std::uint32_t level, bool compress) {
+  Options compressing(bool compress) {
     Options o = options();
-    o.feature_level = level;
     o.compress = compress;
     return o;
   }
@@ -71,7 +70,6 @@ class CompressionTest : public StoreFixture {
 
 TEST_F(CompressionTest, NewStore_CompressesInItsFirstRun) {
   open();
-  ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 5; }));
   fill_and_compact("a/");
   expect_all("a/");
   close();
@@ -79,32 +77,17 @@ TEST_F(CompressionTest, NewStore_CompressesInItsFirstRun) {
   EXPECT_EQ(damage(), "");
 }
 
-TEST_F(CompressionTest, BelowLevelFive_NothingIsCompressedUntilTheLevelRises) {
-  open(at(4, true));
-  fill_and_compact("a/");
-  close();
-  EXPECT_GT(bytes_in("engine", ".ldb"), kBytes);
-  EXPECT_GT(bytes_in("events", ""), kBytes);
-
-  open(at(5, true));
-  ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level == 5; }));
-  put("b", "1");
-  EXPECT_LT(store().compact().value().bytes_after, kBytes / 4);
-  expect_all("a/");
-}
-
 TEST_F(CompressionTest, WhatWasWrittenEitherWay_OpensEitherWay) {
   open();
-  ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 5; }));
   const Revision before = store().put("first", "1").value().revision;
-  open(at(0, true));
+  open(compressing(true));
   ASSERT_TRUE(store().sleep(milliseconds{1100}));  // The event log learns of the level at a tick.
   fill_and_compact("a/");
-  open(at(0, false));
+  open(compressing(false));
   EXPECT_LT(bytes_in("events", ""), kBytes / 4);
   expect_all("a/");
   fill_and_compact("b/");
-  open(at(0, true));
+  open(compressing(true));
   EXPECT_GT(bytes_in("engine", ".ldb"), 2 * kBytes);
   expect_all("a/");
   expect_all("b/");
@@ -118,7 +101,6 @@ TEST_F(CompressionTest, WhatWasWrittenEitherWay_OpensEitherWay) {
 
 TEST_F(CompressionTest, DamageInACompressedTable_IsFoundByTheCheckAndByARead) {
   open();
-  ASSERT_TRUE(eventually(store(), [this] { return store().status().feature_level >= 5; }));
   fill_and_compact("a/");
   const fs::path table = files_in("engine", ".ldb").at(0);
   std::fstream(table, std::ios::in | std::ios::out)

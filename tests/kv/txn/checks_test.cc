@@ -13,17 +13,8 @@
 namespace cairn::kv::test {
 namespace {
 
-Routes routes_over(std::uint32_t partitions) {
-  ClusterRecord record;
-  record.groups.resize(partitions + 1);
-  Routes routes;
-  routes.update(record);
-  return routes;
-}
-
-std::string verdict_on(const Txn& txn, std::uint32_t partitions = 1) {
-  const auto refusal =
-      check_txn(TxnMembers(txn), Options{.batch_operations_max = 1024}, routes_over(partitions));
+std::string verdict_on(const Txn& txn) {
+  const auto refusal = check_txn(TxnMembers(txn), Options{.batch_operations_max = 1024});
   return refusal ? describe(Result<TxnResult>(*refusal)) : "passes";
 }
 
@@ -83,15 +74,6 @@ TEST(TxnChecks, RandomBranches_AreDuplicatesExactlyIfTwoWritesMeet) {
   }
 }
 
-TEST(TxnChecks, AmongSeveralPartitions_EveryMemberNeedsTheTag) {
-  const TxnOp first = TxnOp::put("{u1}a", "1");
-  EXPECT_EQ(verdict_on({.then = {first, TxnOp::get("x{u1}"), TxnOp::list("{u1}")}}, 64), "passes");
-  EXPECT_EQ(verdict_on({.then = {first}, .otherwise = {TxnOp::get("{u2}a")}}, 64),
-            "cross_partition at else[0]");
-  EXPECT_EQ(verdict_on({.then = {TxnOp::list("{u1")}}, 64), "cross_partition at then[0]");
-  EXPECT_EQ(verdict_on({.then = {first, TxnOp::list("")}}, 1), "passes");
-}
-
 TEST(TxnChecks, Range_IsInOnePartitionOnlyWithinItsTag) {
   EXPECT_TRUE(range_in_one_partition("x{t}a", "x{t}b", 4));
   EXPECT_TRUE(range_in_one_partition("x{t}", "x{t~", 4));
@@ -104,13 +86,10 @@ TEST(TxnChecks, Range_IsInOnePartitionOnlyWithinItsTag) {
 TEST(TxnChecks, BatchRequirements_AreCheckedLikeItsKeys) {
   const auto verdict = [](const WriteBatch& batch) {
     WriteOptions options;
-    const auto refusal =
-        check_write_extensions(batch_command(batch, options), Options(), routes_over(64));
+    const auto refusal = check_write_extensions(batch_command(batch, options), Options());
     return refusal ? describe(Result<TxnResult>(*refusal)) : "passes";
   };
   EXPECT_EQ(verdict(WriteBatch().put("{u1}a", "").require_absent("{u1}b")), "passes");
-  EXPECT_EQ(verdict(WriteBatch().put("{u1}a", "").require_absent("{u2}b")),
-            "cross_partition at require[0]");
   EXPECT_EQ(verdict(WriteBatch().put("a", "").require("a", 1).require("", 1)),
             "key_empty at require[1]");
 }

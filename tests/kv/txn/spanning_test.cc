@@ -463,21 +463,5 @@ TEST(Spanning, WithHundredsOfPartitions_OnlyTheLimitsOfTheWholeApply) {
   EXPECT_EQ(bank.finish(bank.world.scan(1, {.count_only = true})).value().count, 11'000u - 1111);
 }
 
-TEST(Spanning, UntilTheLastNodeIsUpgraded_RequestsAreRefusedAsBefore) {
-  WatchStory story(1, 3, [](Options& options) { options.partitions = 4; });
-  story.world.offer_level(3, kAccessLevel);
-  ASSERT_TRUE(story.up() && story.at_level(kAccessLevel));
-  const Txn everywhere{.then = {TxnOp::list("")}};
-  EXPECT_EQ(story.ask(1, everywhere).error().code, Errc::kCrossPartition);
-  for (const char* prefix : {"", "a", "{a", "{}a"})
-    EXPECT_EQ(story.refusal(1, {.prefix = prefix}), Errc::kCrossPartition) << prefix;
-  EXPECT_EQ(story.refusal(1, {.start = "{a}", .end = "{b}"}), Errc::kCrossPartition);
-
-  story.world.offer_level(3, kNewestLevel);
-  ASSERT_TRUE(story.world.stop(3) && story.world.start(3) && story.ready() && story.at_level());
-  EXPECT_TRUE(story.ask(1, everywhere));
-  EXPECT_TRUE(story.poll(1, {.prefix = "a"}));
-}
-
 }  // namespace
 }  // namespace cairn::kv::sim

@@ -1,15 +1,11 @@
 #!/usr/bin/env python3
-"""The `start` and `end` of a prefix delete and of a transaction's list, over HTTP and beside a
-release that does not know them."""
+"""The `start` and `end` of a prefix delete and of a transaction's list, over HTTP."""
 import json
-import os
-import subprocess
 import unittest
 
 from access.access_test import Tools, bearing
 from access.audit_test import AuditedCluster
-from cluster import BIN, PATIENCE, Cluster, free_ports, wait_until
-from old_release import FOURTH, MixedCluster, MixedNode
+from cluster import Cluster
 
 KEYS = [f"log/{i}" for i in range(1, 6)]
 LIST = json.dumps({"then": [{"list": "log/", "start": "log/2", "end_base64": "bG9nLzQ="}]})
@@ -114,48 +110,6 @@ class Present(unittest.TestCase):
                 node.ask("PUT", "/v1/kv/a", b"v")
                 self.assertEqual(cluster.kvctl(*words)[0], 0, words)
                 self.assertEqual(node.ask("GET", "/v1/kv/a").status, 404)
-
-
-class NativeNode(MixedNode):
-    def __init__(self, *arguments):
-        super().__init__(*arguments)
-        self.client = f"{self.host}:{free_ports(1)[0]}"
-
-    def command(self):
-        return super().command() + ["--client", self.client]
-
-    def outcomes(self):
-        return subprocess.run([os.path.join(BIN, "bounds_client"), self.client], check=True,
-                              capture_output=True, text=True, timeout=30 * PATIENCE).stdout.split()
-
-
-class NativeCluster(MixedCluster):
-    node_class = NativeNode
-
-
-class BesideFourthRelease(unittest.TestCase):
-    def expect_refusals(self, cluster):
-        for node in cluster.nodes:
-            self.assertEqual(node.outcomes(), ["ok"] + ["upgrade_pending"] * 3)
-            refusal = 400 if node.old else 503
-            self.assertEqual(node.ask("DELETE", "/v1/kv?prefix=log/&end=log/2").status, refusal)
-            self.assertEqual(node.ask("POST", "/v1/txn", LIST).status, refusal)
-            self.assertEqual(keys_at(node), KEYS)
-
-    def test_nothing_is_deleted_until_the_last_node_is_upgraded(self):
-        for partitions in ("1", "3"):
-            with NativeCluster(FOURTH, ["--partitions", partitions]) as cluster:
-                for key in KEYS:
-                    cluster.nodes[0].write(key, b"v")
-                for node in cluster.nodes:
-                    self.expect_refusals(cluster)
-                    self.assertEqual(node.stop(), 0)
-                    node.old = False
-                    cluster.start()
-                wait_until(lambda: all(node.metric("cairn_feature_level") >= 7
-                                       for node in cluster.nodes), 30, "level 7")
-                self.assertEqual(cluster.nodes[0].outcomes(), ["ok"] * 4)
-                self.assertEqual(keys_at(cluster.nodes[0]), KEYS[3:])
 
 
 if __name__ == "__main__":

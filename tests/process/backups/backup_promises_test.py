@@ -69,34 +69,29 @@ class Histories(Story):
         self.assertCountEqual([self.keys_restored("--history", name) for name in names], states)
         return names
 
-    def test_a_store_that_is_put_back_begins_another_also_in_files_of_level_9(self):
-        for level in ("0", "9"):
-            with self.subTest(level=level):
-                self.setUp()
-                with Scheduled(1, self.flags("--feature-level", level)) as cluster:
-                    self.await_no_lag(cluster)
-                    self.write(cluster, ann="100", bob="100")
-                    self.copy(cluster)
-                    before = moment()
-                    fork = self.write(cluster, bob="150")
-                    cluster.nodes[0].ask("DELETE", "/v1/kv/ann")
-                    must(cluster, "backup", str(self.dir / "abandoned.cairn"))
-                    self.put_back(cluster)
-                    self.write(cluster, cy="1")
-                for name in self.expect_histories({"bob": "150"},
-                                                  {"ann": "100", "bob": "100", "cy": "1"}):
-                    verified = kvctl("verify", self.dir, "--history", name)
-                    self.assertEqual(verified.returncode, 0)
-                    self.assertEqual(json.loads(verified.stdout)["own"]["from"], fork)
-                for at in (before, fork - 1):
-                    self.assertEqual(self.keys_restored("--at", at), {"ann": "100", "bob": "100"})
-                self.expect_refusal("which begins at", "--at", fork)
-                if level == "9":
-                    continue  # Its damaged files show no history.
-                for file in self.change_files():
-                    if b"150" in file.read_bytes():
-                        file.write_bytes(file.read_bytes()[:-1])
-                self.expect_refusal("name one with --history", "--at", fork)
+    def test_a_store_that_is_put_back_begins_another(self):
+        with Scheduled(1, self.flags()) as cluster:
+            self.await_no_lag(cluster)
+            self.write(cluster, ann="100", bob="100")
+            self.copy(cluster)
+            before = moment()
+            fork = self.write(cluster, bob="150")
+            cluster.nodes[0].ask("DELETE", "/v1/kv/ann")
+            must(cluster, "backup", str(self.dir / "abandoned.cairn"))
+            self.put_back(cluster)
+            self.write(cluster, cy="1")
+        for name in self.expect_histories({"bob": "150"},
+                                          {"ann": "100", "bob": "100", "cy": "1"}):
+            verified = kvctl("verify", self.dir, "--history", name)
+            self.assertEqual(verified.returncode, 0)
+            self.assertEqual(json.loads(verified.stdout)["own"]["from"], fork)
+        for at in (before, fork - 1):
+            self.assertEqual(self.keys_restored("--at", at), {"ann": "100", "bob": "100"})
+        self.expect_refusal("which begins at", "--at", fork)
+        for file in self.change_files():
+            if b"150" in file.read_bytes():
+                file.write_bytes(file.read_bytes()[:-1])
+        self.expect_refusal("name one with --history", "--at", fork)
 
     def test_a_rollback_shows_before_the_next_write(self):
         with Scheduled(1, self.flags("--partitions", "4")) as cluster:
@@ -139,11 +134,8 @@ class Histories(Story):
             must(cluster, "backup", str(self.dir / "last.cairn"))
         self.expect_histories({"a": "good", "b": "later"}, {"a": "bad"})
 
-    def test_a_clone_of_level_9_ships_to_the_same_folder(self):
-        self.test_a_clone_ships_to_the_same_folder("--feature-level", "9")
-
-    def test_a_clone_ships_to_the_same_folder(self, *flags):
-        with Scheduled(1, self.flags(*flags)) as cluster:
+    def test_a_clone_ships_to_the_same_folder(self):
+        with Scheduled(1, self.flags()) as cluster:
             self.await_no_lag(cluster)
             self.copy(cluster)
             clone = Scheduled(1, cluster.flags)
@@ -195,17 +187,6 @@ class Histories(Story):
             self.write(cluster, b="new")
         self.expect_histories({"a": "old"}, {"a": "old", "b": "new"})
         self.assertEqual(self.keys_restored("--at", old), {"a": "old"})
-
-    def test_files_of_level_9_are_continued(self):
-        with Scheduled(1, self.flags("--feature-level", "9")) as cluster:
-            self.await_no_lag(cluster)
-            self.write(cluster, a="9")
-            cluster.flags = self.flags()
-            self.copy(cluster)
-            self.write(cluster, b="10")
-        self.assertEqual({file.read_bytes()[8] for file in self.change_files()}, {1, 2})
-        self.assertEqual(json.loads(kvctl("verify", self.dir).stdout)["backups"], 1)
-        self.assertEqual(self.keys_restored(), {"a": "9", "b": "10"})
 
 
 class Stops(Story):

@@ -288,11 +288,6 @@ class Local(Shipped):
         with self.restored("--allow-open") as node:
             self.assertEqual(node.get("secret").status, 200)
 
-    def test_below_level_9_a_warning_says_that_no_changes_are_saved(self):
-        with Scheduled(1, self.flags("--feature-level", "8")) as cluster:
-            await_line(cluster.nodes[0], "no changes are saved")
-            self.assertGreater(cluster.nodes[0].metric("cairn_backup_lag_seconds"), 0)
-
 
 class InS3(Shipped):
     def test_the_bucket_is_away_for_a_minute_and_a_writer_dies(self):

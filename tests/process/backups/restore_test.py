@@ -107,18 +107,10 @@ class Restore(unittest.TestCase):
             lost = self.put(old.nodes[0], b"lost")
             self.restore(new, new.nodes[0], file)
             new.start()
-
-            def backup_level():
-                name = self.back_up(new)
-                with open(name, "rb") as backup:
-                    os.remove(name)
-                    return backup.read(9)[8]
-            wait_until(lambda: backup_level() == 5, 20, "the gap is in the replicated state")
             joined = new.add_node()
             self.assertEqual(new.kvctl("member", "add", f"2={joined.peer}", "--wait")[0], 0)
             self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)
             self.put(joined, b"own")
-            wait_until(lambda: backup_level() == 1, 20, "the gap is no longer needed")
             self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)
 
     def test_tokens_become_stale_and_locks_stay_taken_or_end(self):

@@ -79,8 +79,8 @@ class Schedule(WithFolder):
             self.assertNotEqual(wait_until(lambda: last_backup(other), 30, "a backup")["node"],
                                 writer.id)
 
-    def test_old_ones_go_also_below_level_5(self):
-        flags = ["--feature-level", "4", "--backup-every", "1s", "--backup-keep", "2"]
+    def test_old_ones_go_and_foreign_files_stay(self):
+        flags = ["--backup-every", "1s", "--backup-keep", "2"]
         with Scheduled(1, flags) as cluster:
             node = cluster.nodes[0]
             first = pathlib.Path(wait_until(lambda: last_backup(node), 20, "a backup")["file"])

@@ -64,13 +64,6 @@ class Healing(unittest.TestCase):
             self.assertEqual(cluster.kvctl("config", "set", "replace_after", "3s")[0], 0)
             wait_until(is_logged, 10, "it is logged")
 
-    def test_below_its_level_the_cluster_takes_no_setting_that_older_nodes_lack(self):
-        with Cluster(1, ["--feature-level", "5"]) as cluster:
-            for setting in (["replace_after", "1h"], ["leader_node", "1"], ["leader_zone", "a"]):
-                self.assertIn("upgrade_pending",
-                              cluster.kvctl("config", "set", *setting, "--timeout", "1s")[2])
-            self.assertEqual(cluster.kvctl("config", "set", "slow_request", "1s")[0], 0)
-
     def test_plans_warn(self):
         with Cluster(3) as cluster:
             cluster.nodes[0].write("k", b"v")

@@ -147,11 +147,6 @@ class Quick(Story):
             answer = cluster.kvctl("partitions", "2", "--dry-run", "--timeout", "1s")
             self.assertNotIn("may or may not", str(answer))
 
-    def test_BelowTheFifthLevel_ItIsRefused(self):
-        with Cluster(1, ["--feature-level", "4"]) as cluster:
-            answer = cluster.nodes[0].ask("POST", "/v1/cluster/partitions", '{"count":2}')
-            self.assertEqual(answer.json()["code"], "upgrade_pending")
-
 
 class Full(Story):
     def reshard_with_kills(self, cluster, count, chance):

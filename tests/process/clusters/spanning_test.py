@@ -251,26 +251,6 @@ class PartitionDown(unittest.TestCase):
         self.assertEqual(read_all(node, "&prefix=a"), {keys[0]: "-2", keys[other]: "2"})
 
 
-class BelowLevelFive(unittest.TestCase):
-    def test_requests_are_refused_until_the_level_rises(self):
-        cluster = self.enterContext(Cluster(1, [*EIGHT, "--feature-level", "4"]))
-        node, = cluster.nodes
-        keys = one_key_in_each(node, "k")
-        lease = node.ask("POST", "/v1/leases", json.dumps({"ttl": 600})).json()["id"]
-        commit(node, *puts(keys[:1], lease=lease))
-        for answer in (txn(node, *puts(keys)), node.ask("GET", "/v1/watch?prefix=k"),
-                       txn(node, *puts(keys[1:2], lease=lease))):
-            self.assertEqual((answer.status, answer.json()["code"]), (400, "cross_partition"))
-        node.stop()
-        cluster.flags = EIGHT
-        cluster.start()
-        wait_until(lambda: node.metric("cairn_feature_level") >= 5, 10, "the level rises")
-        commit(node, *puts(keys[1:], lease=lease))
-        self.assertEqual(len(read_all(node)), 8)
-        self.assertEqual(node.ask("DELETE", f"/v1/leases/{lease}").status, 200)
-        self.assertEqual(read_all(node), {})
-
-
 class LargeRead(unittest.TestCase):
     def test_a_read_that_starts_again_does_not_wait_for_its_own_memory(self):
         """The read starts again because most partitions are behind the last write's revision."""

@@ -316,13 +316,6 @@ class Replicated(unittest.TestCase):
             node.stop()
             must(cluster, "verify", node.data_dir, node=node)
 
-    def test_below_level_5_nothing_new_is_stored(self):
-        with Cluster(1, ["--feature-level", "4"]) as cluster:
-            admin = ("--token", cluster.nodes[0].ask("POST", "/v1/auth/init").json()["token"])
-            for words in (("config", "set", "timeout", "9s"),
-                          ("auth", "role", "set", "copier", "backup", "")):
-                self.assertIn("level 5", cluster.kvctl(*words, *admin, "--timeout", "1s")[2])
-
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

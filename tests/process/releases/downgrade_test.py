@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import read_all, wait_until
+from cluster import wait_until
 from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
                          MixedCluster, old_kvctl)
 from releases.upgrade_test import NEWEST, levels, refused_start
@@ -55,67 +55,23 @@ class StartedByMistake(unittest.TestCase):
             self.assertEqual(files(), before)
         self.expect_to_serve(cluster)
 
-    def test_held_at_level_5_the_third_release_serves(self):
-        self.expect_to_serve(self.split_cluster("--feature-level", "5"), THIRD)
-
-    def test_held_at_level_6_the_fourth_release_serves(self):
-        self.expect_to_serve(self.split_cluster("--feature-level", "6"), FOURTH)
-
-    def test_held_at_level_7_the_fifth_release_serves(self):
-        self.expect_to_serve(self.split_cluster("--feature-level", "7"), FIFTH)
-
-    def test_held_at_level_8_the_sixth_release_serves(self):
-        self.expect_to_serve(self.split_cluster("--feature-level", "8"), SIXTH)
-
-    def test_held_at_level_9_the_seventh_release_serves(self):
-        self.expect_to_serve(self.split_cluster("--feature-level", "9"), SEVENTH)
-
     def test_held_at_level_10_the_eighth_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "10"), EIGHTH)
 
     def test_held_at_level_10_the_ninth_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "10"), NINTH)
 
-    def test_the_seventh_release_reads_what_was_flushed_in_parts(self):
-        cluster = MixedCluster(None, ["--feature-level", "9", "--memory", "32MiB"], size=1)
-        node = cluster.nodes[0]
-        node.old = False
-        self.enterContext(cluster)
-        node.write("key", b"value")
-        written = 0
-        while node.metric("cairn_engine_flushes_in_parts_total") < 2:
-            self.assertLess(written, 100_000)
-            for _ in range(500):
-                written += 1
-                node.write(f"load/{written:06}", b"v" * 900)
-        node.kill()
-        self.expect_to_serve(cluster, SEVENTH)
-        self.assertEqual(len(read_all(node, "&prefix=load/")), written)
 
-    def test_what_the_second_release_has_quarantined_comes_back_as_the_status_says(self):
-        cluster = self.split_cluster("--feature-level", "5")
-        self.start(cluster, SECOND)
-        for node in cluster.nodes:
-            wait_until(pathlib.Path(node.data_dir, "quarantine/1/identity").exists, 10, "the harm")
-            wait_until(node.reasons, 10, "it has begun anew")
-            node.kill()
-        cluster.flags = []
-        self.start(cluster, None)
-        wait_until(lambda: "make that folder its data directory" in cluster.kvctl("status")[1], 10,
-                   "the remedy")
-        for node in cluster.nodes:
-            wait_until(node.reasons, 10, "it answers, and so handles signals")
-            self.assertEqual(node.stop(), 0)
-            os.rename(node.data_dir, node.data_dir + ".old")
-            os.rename(node.data_dir + ".old/quarantine/1", node.data_dir)
-        self.expect_to_serve(cluster)
+class BackByARestore(unittest.TestCase):
+    def test_the_eighth_release_restores_a_backup_and_change_files_of_level_11(self):
+        self.expect_restores(EIGHTH)
 
+    def test_the_ninth_release_restores_a_backup_and_change_files_of_level_11(self):
+        self.expect_restores(NINTH)
 
-class BackToNinthRelease(unittest.TestCase):
-    def test_it_restores_a_backup_and_change_files_of_level_11(self):
+    def expect_restores(self, release):
         folder = self.enterContext(tempfile.TemporaryDirectory())
-        cluster = MixedCluster(NINTH, ["--backup-dir", folder, "--backup-changes-every", "1s"],
-                               size=1)
+        cluster = MixedCluster(release, ["--backup-dir", folder, "--backup-changes-every", "1s"], 1)
         node = cluster.nodes[0]
         node.old = False
         self.enterContext(cluster)
@@ -125,11 +81,12 @@ class BackToNinthRelease(unittest.TestCase):
             wait_until(lambda: any(pathlib.Path(folder).rglob("*.cairn")), 30, "a full backup")
         file = os.path.join(self.enterContext(tempfile.TemporaryDirectory()), "full")
         self.assertEqual(cluster.kvctl("backup", file)[0], 0)
+        self.assertEqual(pathlib.Path(file).read_bytes()[:12], b"CAIRNBAK\x0a\0\0\0")
         self.assertEqual(node.stop(30), 0)
         node.old, cluster.flags = True, []
         for source in (file, folder):
             shutil.rmtree(node.data_dir)
-            subprocess.run([old_kvctl(NINTH), "restore", source, "--data-dir", node.data_dir,
+            subprocess.run([old_kvctl(release), "restore", source, "--data-dir", node.data_dir,
                             "--id", "1", "--cluster", f"1={node.peer}"],
                            check=True, capture_output=True)
             cluster.start()

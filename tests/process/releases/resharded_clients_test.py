@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 from cluster import BIN, HERE, Cluster, Node, free_ports
-from old_release import SECOND, link_with_client
+from old_release import SECOND, THIRD, link_with_client
 
 
 class NativeNode(Node):
@@ -66,12 +66,25 @@ class Present(Story, unittest.TestCase):
     program = os.path.join(BIN, "steady_client")
 
 
-class OfSecondRelease(Story, unittest.TestCase):
+def linked_with(release, test):
+    program = os.path.join(test.enterContext(tempfile.TemporaryDirectory()), "steady_client")
+    link_with_client(release, os.path.join(HERE, "programs", "steady_client.cc"), program)
+    return program
+
+
+class OfThirdRelease(Story, unittest.TestCase):
     def setUp(self):
-        directory = tempfile.TemporaryDirectory()
-        self.addCleanup(directory.cleanup)
-        self.program = os.path.join(directory.name, "steady_client")
-        link_with_client(SECOND, os.path.join(HERE, "programs", "steady_client.cc"), self.program)
+        self.program = linked_with(THIRD, self)
+
+
+class OfSecondRelease(unittest.TestCase):
+    def test_it_is_told_to_upgrade(self):
+        program = linked_with(SECOND, self)
+        with NativeCluster(size=1) as cluster:
+            ran = subprocess.run([program, "old-", cluster.nodes[0].client], input="\n",
+                                 capture_output=True, text=True, timeout=120)
+            self.assertIn("build the program with a newer library", ran.stdout)
+            self.assertEqual(cluster.nodes[0].ask("GET", "/v1/kv?prefix=old-").json()["items"], [])
 
 
 if __name__ == "__main__":

@@ -2,23 +2,24 @@
 release beside it (old_release.py)."""
 import json
 import os
-import pathlib
 import shutil
 import subprocess
 import unittest
 
-from cluster import BIN, PATIENCE, Cluster, Writer, check_history, wait_until
+from cluster import PATIENCE, Cluster, Writer, check_history, read_all, wait_until
 from events import Watch
 from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
                          MixedCluster, fill_tables, old_kvd)
 
-HOLD = ("--feature-level", "1")
+HOLD = ("--feature-level", "10")
 NEWEST = 11
+LEVELS = {FIRST: 1, SECOND: 4, THIRD: 5, FOURTH: 6, FIFTH: 7, SIXTH: 8, SEVENTH: 9, EIGHTH: 10,
+          NINTH: 10}
 
 
-def newer_write(node, key="present", tags="*", name="first"):
-    """A request that needs level 2."""
-    return node.put(key, b"new", **{"If-Match": tags, "Idempotency-Key": name})
+def newer_write(node):
+    """A request that needs level 11."""
+    return node.ask("PUT", "/v1/kv/kept?keep_ttl=true", "1")
 
 
 def levels(cluster):
@@ -33,59 +34,21 @@ def refused_start(node):
     return ran.stderr
 
 
-def restore_through_level_1(test, kvctl):
-    """Backs up a node at the newest level with this kvctl, and restores it for one held at 1."""
-    def run(*arguments):
-        ran = subprocess.run([kvctl, *arguments], capture_output=True, timeout=120 * PATIENCE)
-        test.assertEqual(ran.returncode, 0, ran.stderr)
-
-    with Cluster(size=1) as cluster:
-        node, file = cluster.nodes[0], os.path.join(cluster.dir, "backup")
-        for key in ("a", "b", "present"):
-            node.write(key, bytes(200_000))  # more than one chunk
-        revision = newer_write(node).json()["revision"]
-        run("--endpoints", f"http://{node.host}:{node.http_port}", "backup", file)
-        with open(file, "rb") as backup:
-            test.assertEqual(backup.read(12), b"CAIRNBAK\1\0\0\0")
-        run("verify", file)
-        test.assertEqual(node.stop(), 0)
-        shutil.rmtree(node.data_dir)
-        run("restore", file, "--data-dir", node.data_dir, "--id", "1",
-            "--cluster", f"1={node.peer}")
-        cluster.flags = list(HOLD)
-        cluster.start()
-        test.assertEqual(node.get("present").json()["value"], "new")
-        test.assertEqual(node.stop(), 0)
-        cluster.flags = []
-        cluster.start()
-        wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
-        test.assertEqual(newer_write(node).json()["revision"], revision)
-
-
 class Held(unittest.TestCase):
     def test_newer_requests_wait_until_the_limit_is_lifted(self):
         with Cluster(size=1, flags=HOLD) as cluster:
             node = cluster.nodes[0]
-            self.assertEqual(node.put("present", b"old").status, 200)
-            self.assertEqual(node.put("present", b"old", **{"If-Match": "*"}).status, 200)
             early = newer_write(node)
             self.assertEqual((early.status, early.json()["code"]), (503, "upgrade_pending"))
             self.assertEqual(early.json()["committed"], "no")
-            self.assertIn("node 1 offers 1", early.json()["detail"])
+            self.assertIn("node 1 offers 10", early.json()["detail"])
             self.assertIn("Retry-After", early.headers)
-            self.assertEqual(levels(cluster), {1})
+            self.assertEqual(levels(cluster), {10})
 
             self.assertEqual(node.stop(), 0)
             cluster.flags = []
             cluster.start()
-            first, again = newer_write(node), newer_write(node)
-            self.assertEqual((first.status, again.status), (200, 200))
-            revision = first.json()["revision"]
-            self.assertEqual(again.json()["revision"], revision)
-            self.assertEqual(newer_write(node, key="absent", name="a").status, 412)
-            self.assertEqual(newer_write(node, tags='"5", "6"', name="b").status, 412)
-            for _ in range(2):
-                self.assertEqual(newer_write(node, tags=f'"5", "{revision}"', name="c").status, 200)
+            self.assertEqual(newer_write(node).status, 200)
             wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
             self.assertEqual(node.ask("GET", "/v1/node").json()["feature_level"], NEWEST)
             self.assertRegex(cluster.kvctl("status")[1], rf"LEVEL\n1 .* {NEWEST}\n")
@@ -94,70 +57,13 @@ class Held(unittest.TestCase):
             cluster.flags = list(HOLD)
             self.assertIn("a level cannot be lowered", refused_start(node))
 
-    def test_undo_names_the_keys_that_were_put_before_items_recorded_their_ttl(self):
-        flags = ["--history", "10m", "--replicas", "1"]
-        with Cluster(size=2, flags=["--feature-level", "4", *flags]) as cluster:
-            node = cluster.nodes[0]
-            wait_until(lambda: levels(cluster) == {4}, 30, "level 4")
-
-            def expect_warning(then):
-                for asked in cluster.nodes:  # One of them has no replica.
-                    said = cluster.kvctl("undo", "a/", "--to", then, "--dry-run", node=asked)[2]
-                    self.assertRegex(said, "cannot tell which keys had a ttl.*: a/old\n")
-
-            then = cluster.kvctl("put", "a/old", "v", "--ttl", "1h", "--output", "raw")[1].strip()
-            self.assertEqual(cluster.kvctl("put", "a/old", "w", "--ttl", "1h")[0], 0)
-            expect_warning(then)
-            for each in cluster.nodes:
-                each.stop()
-            cluster.flags = flags
-            cluster.start()
-            wait_until(lambda: "ttls_unknown_until" in node.ask("GET", "/v1/history").json(), 30,
-                       "the partition is at level 5")
-            wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
-            then = cluster.kvctl("put", "a/new", "v", "--output", "raw")[1].strip()
-            self.assertEqual(cluster.kvctl("del", "--prefix", "a/")[0], 0)
-            expect_warning(then)
-
-    def test_a_backup_has_the_level_of_the_answers_that_it_keeps(self):
-        def backup_level_after(operation):
-            with Cluster(size=1) as cluster:
-                node, file = cluster.nodes[0], os.path.join(cluster.dir, "backup")
-                wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
-                self.assertEqual(node.ask("PUT", "/v1/kv/k?ttl=600", b"text").status, 200)
-                node.ask(*operation, {"Idempotency-Key": "kept"})
-                self.assertEqual(node.ask("PUT", "/v1/kv/k?ttl=1", b"").status, 200)
-                wait_until(lambda: node.get("k").status == 404, 20, "the key has expired")
-                self.assertEqual(cluster.kvctl("backup", file)[0], 0)
-                with open(file, "rb") as backup:
-                    return backup.read(9)[8]
-
-        def txn(**operation):
-            return "POST", "/v1/txn", json.dumps({"then": [operation]})
-        self.assertEqual(backup_level_after(("PUT", "/v1/kv/k?prev&ttl=600", b"")), 5)
-        self.assertEqual(backup_level_after(txn(list="")), 5)
-        self.assertEqual(backup_level_after(txn(add="k", by=1)), 4)  # It is refused.
-        self.assertEqual(backup_level_after(("PUT", "/v1/kv/k?ttl=600", b"")), 1)
-
-    def test_a_backup_needs_level_8_for_a_long_lease_or_an_answer_about_one(self):
-        with Cluster(size=1) as cluster:
-            node, file = cluster.nodes[0], os.path.join(cluster.dir, "backup")
-            wait_until(lambda: levels(cluster) == {NEWEST}, 30, "the newest level")
-
-            def level_after(method, path, body=None, **fields):
-                answer = node.ask(method, "/v1/leases" + path, body, fields)
-                self.assertEqual(answer.status, 200, answer.body)
-                pathlib.Path(file).unlink(missing_ok=True)
-                self.assertEqual(cluster.kvctl("backup", file)[0], 0)
-                with open(file, "rb") as backup:
-                    return backup.read(9)[8], "/" + answer.json()["id"]
-            self.assertEqual(level_after("POST", "", '{"ttl":"30d"}')[0], 5)
-            for fields, level in (({}, 5), ({"Idempotency-Key": "kept"}, 8)):
-                needed, lease = level_after("POST", "", '{"ttl":"90d"}', **fields)
-                self.assertEqual((needed, level_after("DELETE", lease)[0]), (8, level))
-
-    def test_a_backup_of_plain_items_needs_only_level_1(self):
-        restore_through_level_1(self, os.path.join(BIN, "kvctl"))
+    def test_a_limit_below_10_is_refused_before_the_directory_is_touched(self):
+        node = Cluster(size=1, flags=("--feature-level", "9")).nodes[0]
+        self.addCleanup(shutil.rmtree, node.cluster.dir)
+        ran = subprocess.run(node.command(), capture_output=True, text=True, timeout=30 * PATIENCE)
+        self.assertEqual(ran.returncode, 2)
+        self.assertIn("remove it under the old version first", ran.stderr)
+        self.assertFalse(os.path.exists(node.data_dir))
 
     def test_a_limit_that_comes_too_late_is_named(self):
         with Cluster(size=1) as cluster:
@@ -172,8 +78,8 @@ class Held(unittest.TestCase):
             self.assertIn("remove --feature-level", refused_start(node))
 
 
-class Upgrade:
-    """The story that is told of each release, which offers `level`."""
+class RollingUpgrade:
+    """The stories that are told of each release of level 10."""
 
     def setUp(self):
         old_kvd(self.release)
@@ -212,11 +118,10 @@ class Upgrade:
         self.fail(f"node {node.id} got no snapshot")
 
     def expect_waiting_for(self, holder, at):
-        if self.newer_write:
-            answer = self.newer_write(at)
-            self.assertEqual(answer.status, 503, answer.body)
-            self.assertIn(f"node {holder.id} offers {self.level}", answer.json()["detail"])
-        self.assertEqual(at.metric("cairn_feature_level"), self.level)
+        answer = newer_write(at)
+        self.assertEqual(answer.status, 503, answer.body)
+        self.assertIn(f"node {holder.id} offers 10", answer.json()["detail"])
+        self.assertEqual(at.metric("cairn_feature_level"), 10)
 
     def expect_equal_states(self):
         """Leaders compare their followers' hashes with their own while entries are applied."""
@@ -245,11 +150,9 @@ class Upgrade:
         self.expect_waiting_for(three, at=one)
 
         # All run this build, and one node keeps the way back open.
-        self.replace(three, old=False, flags=("--feature-level", str(self.level)))
+        self.replace(three, old=False, flags=HOLD)
         self.expect_waiting_for(three, at=two)
-        if self.level < NEWEST:
-            self.assertIn(f"node 3 offers feature level {self.level}",
-                          self.cluster.kvctl("status")[1])
+        self.assertIn("node 3 offers feature level 10", self.cluster.kvctl("status")[1])
         for node in self.cluster.nodes:
             self.replace(node, old=True)
         self.expect_equal_states()
@@ -257,10 +160,9 @@ class Upgrade:
         for node in self.cluster.nodes:
             self.replace(node, old=False)
         wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
-        for node in self.cluster.nodes if self.newer_write else ():
-            self.assertEqual(self.newer_write(node).status, 200)
-        if self.level < NEWEST:
-            self.expect_no_way_back(three, peer=one)
+        for node in self.cluster.nodes:
+            self.assertEqual(newer_write(node).status, 200)
+        self.expect_no_way_back(three, peer=one)
         self.expect_equal_states()
 
         for writer in self.writers:
@@ -282,25 +184,11 @@ class Upgrade:
         shutil.rmtree(node.data_dir)
         seen = len(node.log_text())
         node.start()
-        wait_until(lambda: self.refusal in node.log_text()[seen:], 30, "a refusal")
-        reason = f"refuses node {node.id}: it offers feature level {self.level}"
+        wait_until(lambda: "feature level" in node.log_text()[seen:], 30, "a refusal")
+        reason = f"refuses node {node.id}: it offers feature level 10"
         wait_until(lambda: reason in peer.log_text(), 30, "the reason")
         self.assertFalse(node.ready())
         self.replace(node, old=False)
-
-
-class FromFirstRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = FIRST, 1, "no common protocol version"
-    newer_write = staticmethod(newer_write)
-
-
-class FromSecondRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = SECOND, 4, "feature level"
-
-    @staticmethod
-    def newer_write(node):
-        """A request that needs level 5."""
-        return node.ask("POST", "/v1/txn", '{"then":[{"add":"hits","by":1,"ttl":600}]}')
 
     def expect_admin_calls_to_work(self, at):
         def answer(path, body):
@@ -338,128 +226,6 @@ class FromSecondRelease(Upgrade, unittest.TestCase):
             for at in self.cluster.nodes[::2]:
                 self.expect_admin_calls_to_work(at)
 
-    def test_cursors_and_leases_outlast_the_upgrade_and_a_change_of_partitions(self):
-        for writer in self.writers:
-            writer.stop()
-        node = self.cluster.nodes[0]
-        wait_until(lambda: levels(self.cluster) == {self.level}, 30, "the release's level")
-        leases, watches = {}, {}
-        for tag in "abcdef":
-            grant = json.dumps({"ttl": 600, "near": f"old/{tag}"})
-            leases[tag] = node.ask("POST", "/v1/leases", grant).json()["id"]
-            with Watch(node.http_port, f"key=old/{tag}") as watch:
-                put = node.ask("PUT", f"/v1/kv/old/{tag}?lease={leases[tag]}", b"before")
-                self.assertEqual(put.status, 200, put.body)
-                watches[tag] = watch.changes(1)[0].id
-        first_page = node.ask("GET", "/v1/kv?prefix=old/&limit=2").json()
-
-        for one in self.cluster.nodes:
-            self.assertEqual(one.stop(), 0)
-            one.old = False
-            self.cluster.start()
-        wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
-        for count in ("5", "1", "3"):
-            self.assertEqual(self.cluster.kvctl("partitions", count)[0], 0)
-
-        rest = node.ask("GET", f"/v1/kv?prefix=old/&cursor={first_page['next']}").json()
-        self.assertEqual([item["key"] for item in rest["items"]], [f"old/{tag}" for tag in "cdef"])
-        for tag, lease in leases.items():
-            self.assertEqual(node.ask("PUT", f"/v1/leases/{lease}").status, 200)
-            self.assertEqual(node.ask("DELETE", f"/v1/leases/{lease}").status, 200)
-            with Watch(node.http_port, f"key=old/{tag}", watches[tag]) as watch:
-                self.assertEqual(watch.changes(1)[0].name, "delete")
-
-    def test_tokens_quotas_and_locks_outlast_the_upgrade(self):
-        for writer in self.writers:
-            writer.stop()
-        admin, ann = ({"Authorization": f"Bearer {token}"}
-                      for token in fill_tables(self.cluster.nodes[0]))
-        for node in self.cluster.nodes:
-            self.assertEqual(node.stop(), 0)
-            node.old = False
-            self.cluster.start()
-            self.assertEqual(node.ask("GET", "/v1/kv/shop/sold?raw", None, ann).body, b"7")
-            self.assertEqual(node.ask("GET", "/v1/kv/past", None, ann).status, 403)
-            lock = node.ask("GET", "/v1/locks/job", None, admin).json()
-            self.assertEqual(lock["value"], "its holder")
-        self.assertEqual(node.put("shop/b", b"1", **admin).status, 200)
-        self.assertEqual(node.put("shop/c", b"1", **admin).json()["code"], "quota_exceeded")
-
-
-class FromThirdRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = THIRD, 5, "feature level"
-    newer_write = None  # No request of /v1 needs level 6.
-
-
-class FromFourthRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = FOURTH, 6, "feature level"
-
-    @staticmethod
-    def newer_write(node):
-        """A request that needs level 7. Without its end it would delete all keys."""
-        return node.ask("DELETE", "/v1/kv?prefix=&end=a&all=true")
-
-
-class FromFifthRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = FIFTH, 7, "feature level"
-
-    @staticmethod
-    def newer_write(node):
-        """A request that needs level 8."""
-        return node.ask("POST", "/v1/txn",
-                        '{"then":[{"add":"hits","by":1,"ttl":60,"keep_ttl":true}]}')
-
-    def test_value_files_pass_between_the_releases_while_level_7_is_held(self):
-        for writer in self.writers:
-            writer.stop()
-        wait_until(lambda: levels(self.cluster) == {self.level}, 30, "the release's level")
-        expected = {}
-        # Each build overwrites a part of what the other wrote, and collects the dead values.
-        for step, old in ((1, False), (2, True), (3, False)):
-            for number in range(0, 24, step):
-                key, value = f"large/{number}", f"{number} of {step}".ljust(2000, ".")
-                self.cluster.nodes[0].write(key, value.encode())
-                expected[key] = value
-            for node in self.cluster.nodes:
-                self.assertEqual(node.stop(), 0)
-                node.old, node.own_flags = old, ("--feature-level", str(self.level))
-                self.cluster.start()
-            for node in self.cluster.nodes:
-                self.assertEqual(node.ask("POST", "/v1/node/compact").status, 200)
-                wait_until(lambda: 0 < node.metric("cairn_value_file_bytes")
-                           == node.metric("cairn_value_file_live_bytes"), 10, "no dead values")
-                items = node.ask("GET", "/v1/kv?prefix=large/").json()["items"]
-                self.assertEqual({item["key"]: item["value"] for item in items}, expected)
-
-
-class FromSixthRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = SIXTH, 8, "feature level"
-
-    @staticmethod
-    def newer_write(node):
-        """A request that needs level 9."""
-        return node.ask("POST", "/v1/config",
-                        '{"set":[{"name":"backup_changes_every","value":"10s"}]}')
-
-
-class FromSeventhRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = SEVENTH, 9, "feature level"
-    newer_write = None
-
-
-class FromEighthRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = EIGHTH, 10, "feature level"
-    newer_write = None
-
-
-class FromNinthRelease(Upgrade, unittest.TestCase):
-    release, level, refusal = NINTH, 10, "feature level"
-
-    @staticmethod
-    def newer_write(node):
-        """A request that needs level 11."""
-        return node.ask("PUT", "/v1/kv/kept?keep_ttl=true", "1")
-
     def test_an_add_that_is_retried_at_the_other_release_counts_once(self):
         def add(node, key):
             return node.ask("POST", "/v1/txn", '{"then":[{"add":"hits","by":1}]}',
@@ -471,6 +237,123 @@ class FromNinthRelease(Upgrade, unittest.TestCase):
         wait_until(lambda: add(new, "second").status == 200, 30, "a leader")
         add(old, "second")
         self.assertEqual(new.get("hits", "?raw").body, b"2")
+
+
+class FromEighthRelease(RollingUpgrade, unittest.TestCase):
+    release = EIGHTH
+
+
+class FromNinthRelease(RollingUpgrade, unittest.TestCase):
+    release = NINTH
+
+
+class FullStop(unittest.TestCase):
+    def started(self, release, *flags, size=3):
+        cluster = self.enterContext(MixedCluster(release, ["--partitions", "2", *flags], size))
+        if release != FIRST:
+            wait_until(lambda: levels(cluster) == {LEVELS[release]}, 30, "the release's level")
+        return cluster
+
+    def upgrade(self, cluster):
+        """A kill leaves the last entries to the new version, which must apply them as they were."""
+        for node in cluster.nodes:
+            node.kill()
+            node.old = False
+        cluster.start()
+
+    def test_the_data_of_each_release_open_whole(self):
+        for release in LEVELS:
+            with self.subTest(release):
+                self.expect_whole_upgrade(release)
+                self.doCleanups()
+
+    def expect_whole_upgrade(self, release):
+        cluster = self.started(release)
+        node = cluster.nodes[0]
+        for number in range(30):
+            cluster.nodes[number % 3].write(f"plain/{number}", b"v" * 100 * number)
+        once = node.put("once", b"1", **{"Idempotency-Key": "first"}).json()["revision"]
+        items = {key: item["value"] for key, item in read_all(node, "&prefix=plain/").items()}
+        admin, ann = ({}, {}) if release == FIRST else (
+            {"Authorization": f"Bearer {token}"} for token in fill_tables(node))
+        self.upgrade(cluster)
+        for node in cluster.nodes:
+            self.assertGreaterEqual(
+                node.ask("GET", "/v1/node", None, admin).json()["feature_level"], 10)
+            listed = node.ask("GET", "/v1/kv?prefix=plain/", None, admin).json()["items"]
+            self.assertEqual({item["key"]: item["value"] for item in listed}, items)
+        wait_until(lambda: node.ask("PUT", "/v1/kv/kept?keep_ttl=true", "1", admin).status == 200,
+                   30, "the newest level")
+        if release == FIRST:
+            again = node.put("once", b"1", **{"Idempotency-Key": "first"})
+            return self.assertEqual(again.json()["revision"], once)
+        self.assertEqual(node.ask("GET", "/v1/kv/shop/sold?raw", None, ann).body, b"7")
+        self.assertEqual(node.ask("GET", "/v1/kv/past", None, ann).status, 403)
+        self.assertEqual(node.ask("GET", "/v1/locks/job", None, admin).json()["value"],
+                         "its holder")
+        self.assertEqual(node.put("shop/b", b"1", **admin).status, 200)
+        self.assertEqual(node.put("shop/c", b"1", **admin).json()["code"], "quota_exceeded")
+
+    def test_a_node_beside_older_peers_leaves_its_directory_to_its_old_version(self):
+        for release, replicas in [(old, "3") for old in LEVELS if LEVELS[old] < 10] + [
+                (THIRD, "1"), (SEVENTH, "1")]:
+            with self.subTest(release, replicas=replicas):
+                self.expect_way_back(self.started(release, "--replicas", replicas))
+                self.doCleanups()
+
+    def expect_way_back(self, cluster):
+        keys = [f"key{number}" for number in range(8)]
+        for key in keys:
+            cluster.nodes[0].write(key, b"before")
+        node = cluster.leader()
+        self.assertEqual(node.stop(), 0)
+        node.old = False
+        node.start()
+        wait_until(lambda: "stop all nodes for the upgrade, or roll to 0.9.0 first"
+                   in node.log_text(), 30, "the upgrade step")
+        for key in keys:
+            self.assertNotEqual(node.ask("PUT", f"/v1/kv/{key}?timeout=200ms", "new").status, 200)
+        self.assertEqual(node.stop(), 0)
+        node.old = True
+        cluster.start()
+        self.assertFalse(os.path.exists(os.path.join(node.data_dir, "quarantine")))
+        for key in keys:
+            wait_until(lambda: node.get(key, "?raw").body == b"before", 30, "the old value")
+        node.write("after", b"1")
+
+    def test_cursors_and_leases_outlast_the_upgrade_and_a_change_of_partitions(self):
+        cluster = self.started(SECOND)
+        node = cluster.nodes[0]
+        leases, watches = {}, {}
+        for tag in "abcdef":  # Some of these leases are bound to another partition.
+            leases[tag] = node.ask("POST", "/v1/leases", '{"ttl":600}').json()["id"]
+            with Watch(node.http_port, f"key=old/{tag}") as watch:
+                put = node.ask("PUT", f"/v1/kv/old/{tag}?lease={leases[tag]}", b"before")
+                self.assertEqual(put.status, 200, put.body)
+                watches[tag] = watch.changes(1)[0].id
+        first_page = node.ask("GET", "/v1/kv?prefix=old/&limit=2").json()
+        self.upgrade(cluster)
+        for count in ("5", "1", "3"):
+            self.assertEqual(cluster.kvctl("partitions", count)[0], 0)
+
+        rest = node.ask("GET", f"/v1/kv?prefix=old/&cursor={first_page['next']}").json()
+        self.assertEqual([item["key"] for item in rest["items"]], [f"old/{tag}" for tag in "cdef"])
+        for tag, lease in leases.items():
+            self.assertEqual(node.ask("PUT", f"/v1/leases/{lease}").status, 200)
+            self.assertEqual(node.ask("DELETE", f"/v1/leases/{lease}").status, 200)
+            with Watch(node.http_port, f"key=old/{tag}", watches[tag]) as watch:
+                self.assertEqual(watch.changes(1)[0].name, "delete")
+
+    def test_undo_names_the_keys_that_were_put_before_items_recorded_their_ttl(self):
+        cluster = self.started(SECOND, "--history", "10m", size=1)
+        node = cluster.nodes[0]
+        for value in "vw":
+            self.assertEqual(node.ask("PUT", "/v1/kv/a/old?ttl=3600", value).status, 200)
+        self.upgrade(cluster)
+        then = cluster.kvctl("put", "a/new", "v", "--output", "raw")[1].strip()
+        self.assertEqual(cluster.kvctl("del", "--prefix", "a/")[0], 0)
+        self.assertRegex(cluster.kvctl("undo", "a/", "--to", then, "--dry-run")[2],
+                         "cannot tell which keys had a ttl.*: a/old\n")
 
 
 if __name__ == "__main__":

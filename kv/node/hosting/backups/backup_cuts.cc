@@ -83,9 +83,6 @@ void BackupCuts::take(Callback<CutPtr> done) {
 void BackupCuts::attempt(const TakingPtr& taking) {
   ++taking->attempts;
   cluster_.newest_revision(runtime_.now() + kSurveyWithin, [this, taking](Result<Revision> newest) {
-    // Below feature level 5 no transaction spans partitions, so no common snapshot is taken. The
-    // null result has the backup read each partition at a revision of its own.
-    if (!newest && newest.error().code == Errc::kUpgradePending) return end(taking, CutPtr());
     if (!newest || !taking->done) return end(taking, newest ? no_leader() : newest.error());
     const Revision lead = static_cast<Revision>(taking->lead().count()) << kRevisionCounterBits;
     mark(taking, std::make_shared<Cut>(Cut{runtime_.random() | 1, *newest + lead}));

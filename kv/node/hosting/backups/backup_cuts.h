@@ -26,10 +26,9 @@ class BackupCuts {
   /// higher layer implements them: kv/node/service, whose components can propose writes.
   struct Cluster {
     /// Says whether all partitions are to be read at one common revision. It is false if the
-    /// cluster has one partition and is not splitting it, or if a node's version is too old for
-    /// that.
+    /// cluster has one partition and is not splitting it.
     std::function<bool()> has_one_moment;
-    /// Finds the newest revision. Fails with kUpgradePending if no partition is at feature level 5.
+    /// Finds the newest revision.
     std::function<void(Micros deadline, Callback<Revision>)> newest_revision;
     std::function<void(raft::GroupId, Revision, Micros deadline, Callback<void>)> close;
   };

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "kv/engine/core/cut_point.h"
+#include "kv/engine/snapshot/backup_source.h"
 #include "kv/node/replica/rpc/errors.h"
 
 namespace cairn::kv {
@@ -96,6 +97,7 @@ Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, std::ui
   job->header.hash_id = cluster.hash_id;
   job->header.hash_seed = cluster.hash_seed;
   job->header.wall_ms = wall_ms;
+  job->header.level = kBackupLevel;
   job->header.id = runtime_.random();
   // A caller may still hold a handle from before the node was opened anew, so it is not counted.
   job->handle = job->header.id;
@@ -130,7 +132,8 @@ void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> do
       job->header.partitions =
           job->cut ? static_cast<std::uint32_t>(job->cut->holders.size()) : map_.size();
       job->header.moment = job->cut ? job->cut->revision : 0;
-      write_header(job, done);
+      job->phase = Job::Phase::kPartitions;
+      done(std::optional(job->writer.begin(job->header)));
     });
   }
   if (job->partition == job->header.partitions) {
@@ -144,24 +147,6 @@ void Backups::advance(const JobPtr& job, Callback<std::optional<std::string>> do
       (job->cut || job->stream || (here != nullptr && !here->diverged())))
     return advance_here(job, std::move(done));
   advance_there(job, std::move(done));
-}
-
-/// The header names what the partitions here need now. Each stream names its own level besides, so
-/// an older version refuses one that turns out to need more.
-void Backups::write_header(const JobPtr& job, Callback<std::optional<std::string>> done) {
-  const auto level = std::make_shared<FeatureLevel>(kFirstLevel);
-  runtime_.run(
-      Worker::kScrub,
-      [engine = data_.shared_engine(), groups = map_.groups(), level] {
-        if (!engine) return;
-        for (const raft::GroupId group : groups)
-          if (const auto needed = engine->backup_level(group)) *level = std::max(*level, *needed);
-      },
-      [job, level, done = std::move(done)] {
-        job->header.level = *level;
-        job->phase = Job::Phase::kPartitions;
-        done(std::optional(job->writer.begin(job->header)));
-      });
 }
 
 std::shared_ptr<PartitionStream> Backups::open_stream(raft::GroupId group, std::uint64_t cut) {

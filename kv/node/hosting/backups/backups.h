@@ -113,7 +113,6 @@ class Backups {
   using ServedKey = std::pair<raft::NodeId, std::uint64_t>;
 
   void advance(const JobPtr& job, Callback<std::optional<std::string>> done);
-  void write_header(const JobPtr& job, Callback<std::optional<std::string>> done);
   /// Returns null if the state that `cut` names is no longer kept here.
   [[nodiscard]] std::shared_ptr<PartitionStream> open_stream(raft::GroupId group,
                                                              std::uint64_t cut);

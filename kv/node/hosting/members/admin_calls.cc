@@ -1,6 +1,5 @@
 #include "kv/node/hosting/members/admin_calls.h"
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -26,21 +25,11 @@ Error unknown_outcome() {
                Committed::kUnknown);
 }
 
-/// Says whether the change can be encoded in WireForm::kPositional, which has 16 bits for counts
-/// and lengths. No valid change needs more.
-bool fits_admin_message(const MemberChange& change) {
-  const auto fits = [](const auto& sized) { return sized.size() <= UINT16_MAX; };
-  const auto peer_fits = [&fits](const auto& member) { return fits(member.peer); };
-  return fits(change.add) && fits(change.remove) && fits(change.update) &&
-         std::all_of(change.add.begin(), change.add.end(), peer_fits) &&
-         std::all_of(change.update.begin(), change.update.end(), peer_fits);
-}
-
 }  // namespace
 
 AdminCalls::AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
                        const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
-                       Router& router, const FeatureLevels& levels, AdminService& service)
+                       Router& router, AdminService& service)
     : LeaderCalls(runtime, kAdminRetryAfter),
       life_(life),
       membership_(membership),
@@ -48,7 +37,6 @@ AdminCalls::AdminCalls(const Runtime& runtime, const Lifecycle& life, const Memb
       replicas_(replicas),
       requests_(requests),
       router_(router),
-      levels_(levels),
       service_(service) {}
 
 template <class Asked>
@@ -57,12 +45,6 @@ void AdminCalls::ask(RequestKind kind, raft::GroupId group, const Asked& asked, 
   if (auto refused = refuse_changes(life_, membership_)) return done(std::move(*refused));
   if (size() >= kCallsMax)
     return done(Error(Errc::kOverloaded, "too many changes of the cluster are in progress"));
-  Result<std::string> body = AdminCodec<Asked>::encode(asked, levels_.peer_form());
-  // Fall back to the tagged encoding if the cluster's feature level may allow it. A node without
-  // replicas does not know that level, and a new node may not have learned it yet.
-  if (!body && levels_.others_may_span())
-    body = AdminCodec<Asked>::encode(asked, WireForm::kTagged);
-  if (!body) return done(body.error());
   auto replied = [done = std::move(done)](const Result<RpcReply>& reply) {
     if (!reply) return done(reply.error());
     if (const auto* admin = std::get_if<AdminReply>(&*reply))
@@ -71,15 +53,13 @@ void AdminCalls::ask(RequestKind kind, raft::GroupId group, const Asked& asked, 
   };
   start(std::make_shared<Call>(Call{.group = group,
                                     .kind = kind,
-                                    .body = std::move(*body),
+                                    .body = AdminCodec<Asked>::encode(asked),
                                     .deadline = deadline,
                                     .done = std::move(replied)}));
 }
 
 void AdminCalls::change_members(const MemberChange& change, Micros deadline,
                                 Callback<MemberPlan> done) {
-  if (!fits_admin_message(change))
-    return done(Error(Errc::kBadRequest, "the change names too many nodes or too long an address"));
   ask(RequestKind::kChange, kMetadataGroup, change, deadline, std::move(done));
 }
 
@@ -97,11 +77,10 @@ void AdminCalls::move_leader(const MoveLeaderRequest& request, Micros deadline,
 }
 
 void AdminCalls::rejoin(const RejoinRequest& request, Micros deadline) {
-  Result<std::string> body = AdminCodec<RejoinRequest>::encode(request, levels_.peer_form());
-  if (!body || refuse_changes(life_, membership_)) return;
+  if (refuse_changes(life_, membership_)) return;
   const auto call = std::make_shared<Call>(Call{.group = kMetadataGroup,
                                                 .kind = RequestKind::kRejoin,
-                                                .body = std::move(*body),
+                                                .body = AdminCodec<RejoinRequest>::encode(request),
                                                 .deadline = deadline,
                                                 .done = [](const Result<RpcReply>&) {},
                                                 .attempts = rejoins_++});

@@ -11,7 +11,6 @@
 #include "kv/cluster/placement/partition_map.h"
 #include "kv/command/requests/admin_messages.h"
 #include "kv/node/hosting/members/admin_service.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/peer_requests.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/peers/router.h"
@@ -26,7 +25,7 @@ class AdminCalls final : public LeaderCalls {
  public:
   AdminCalls(const Runtime& runtime, const Lifecycle& life, const Membership& membership,
              const PartitionMap& map, const ReplicaSet& replicas, PeerRequests& requests,
-             Router& router, const FeatureLevels& levels, AdminService& service);
+             Router& router, AdminService& service);
 
   void change_members(const MemberChange& change, Micros deadline, Callback<MemberPlan> done);
   void reshard(const ReshardRequest& request, Micros deadline, Callback<ReshardPlan> done);
@@ -50,7 +49,6 @@ class AdminCalls final : public LeaderCalls {
   const ReplicaSet& replicas_;
   PeerRequests& requests_;
   Router& router_;
-  const FeatureLevels& levels_;
   AdminService& service_;
   unsigned rejoins_ = 0;  // varies the target while no leader is known
 };

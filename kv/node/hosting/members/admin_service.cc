@@ -84,7 +84,7 @@ bool AdminService::serve_as(std::string_view body, Micros deadline,
     done(Refusal{no_deciding_leader(), leads || hint == membership_.self() ? raft::kNobody : hint});
     return true;
   }
-  decide(*asked, deadline, encoding_reply<Asked>(body, [done](Result<std::string> reply) {
+  decide(*asked, deadline, encoding_reply<Asked>([done](Result<std::string> reply) {
     reply ? done(AdminReply{std::move(*reply)}) : done(Refusal{reply.error()});
   }));
   return true;

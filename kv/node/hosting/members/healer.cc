@@ -64,7 +64,6 @@ bool Healer::all_are_up() const {
 void Healer::watch() {
   const ClusterRecord& record = membership_.record();
   const Micros now = runtime_.now();
-  level_seen_ = level_seen_ || levels_.agreed() >= kHealingLevel;
   std::erase_if(seen_, [&](const auto& seen) { return record.node(seen.first) == nullptr; });
   // Pause the nodes' up and down timers while this node is cut off or paused, so that it does not
   // count its own outage as theirs. Resetting them would let a flapping node delay them for ever.
@@ -107,7 +106,7 @@ HealingFacts Healer::facts() const {
   const auto ago = [now = runtime_.now()](Micros then) {
     return std::chrono::duration_cast<milliseconds>(now - then);
   };
-  HealingFacts facts{runtime_.options().replace_after, level_seen_};
+  HealingFacts facts{runtime_.options().replace_after};
   for (const ClusterNode& node : record.nodes) {
     NodeHealth& health = facts.nodes[node.id];
     health.room = gossip_.disk_load(node.id).room;
@@ -142,7 +141,7 @@ HealingPlan Healer::plan() const {
 
 void Healer::reconcile() {
   if (!records_.may_propose() || records_.applied().epoch != membership_.record().epoch) return;
-  if (level_seen_ && even_epoch_ != membership_.record().epoch) even_out();
+  if (even_epoch_ != membership_.record().epoch) even_out();
   if (runtime_.now() < next_plan_) return;
   next_plan_ = runtime_.now() + kPlanEvery;
   const HealingPlan made = plan();
@@ -184,7 +183,7 @@ void Healer::even_out() {
 
 bool Healer::awaits_even_placement() const {
   const ClusterRecord& record = membership_.record();
-  if (!is_founding_ || levels_.agreed() < kHealingLevel || !all_are_up()) return false;
+  if (!is_founding_ || !all_are_up()) return false;
   if (record.epoch != 1) return record.epoch == 2 && record.spreads;
   if (!founded_uneven_) founded_uneven_ = even_record().has_value();
   return *founded_uneven_;

@@ -14,7 +14,6 @@
 #include "kv/node/hosting/disk/stall_monitor.h"
 #include "kv/node/hosting/members/leader_balance.h"
 #include "kv/node/hosting/members/record_manager.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/leader_gossip.h"
 #include "kv/node/hosting/peers/peer_links.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
@@ -25,14 +24,13 @@ namespace cairn::kv {
 class Healer {
  public:
   Healer(NodeRuntime& runtime, const Membership& membership, const StallMonitor& stalls,
-         const PeerLinks& links, const LeaderGossip& gossip, const FeatureLevels& levels,
-         RecordManager& records, const LeaderBalance& balance)
+         const PeerLinks& links, const LeaderGossip& gossip, RecordManager& records,
+         const LeaderBalance& balance)
       : runtime_(runtime),
         membership_(membership),
         stalls_(stalls),
         links_(links),
         gossip_(gossip),
-        levels_(levels),
         records_(records),
         balance_(balance) {}
 
@@ -71,15 +69,12 @@ class Healer {
   const StallMonitor& stalls_;
   const PeerLinks& links_;
   const LeaderGossip& gossip_;
-  const FeatureLevels& levels_;
   RecordManager& records_;
   const LeaderBalance& balance_;
 
   std::map<NodeNumber, Seen> seen_;
   std::optional<Micros> watched_at_;
   Micros next_plan_{0};
-  /// Stays true once the cluster agrees on kHealingLevel, which a node without replicas may forget.
-  bool level_seen_ = false;
   bool is_founding_ = true;
   /// Whether the initial placement is uneven. Cached, since placing all replicas is costly.
   mutable std::optional<bool> founded_uneven_;

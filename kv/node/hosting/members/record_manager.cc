@@ -176,7 +176,7 @@ void RecordManager::reconcile() {
     if (const auto next = with_addresses(applied_, here)) return attempt(*next);
   }
   // Record a new node's zone before its incarnation, and so before any replica is sent to it.
-  if (const auto zones = new_zones(applied_); !zones.empty() && levels_.agreed() >= kZonesLevel)
+  if (const auto zones = new_zones(applied_); !zones.empty())
     if (const auto next = with_zones(applied_, zones)) return attempt(*next);
   for (const ClusterNode& node : applied_.nodes) {
     if (node.incarnation != 0 || !links_.up(node.id)) continue;

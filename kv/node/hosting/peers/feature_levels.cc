@@ -24,14 +24,6 @@ Error upgrade_pending(FeatureLevel needed, NodeNumber node, std::optional<std::u
   return error;
 }
 
-/// Returns the level that the record proves to be in force. Only a cluster at level 5 records a
-/// partition map, and only a cluster at level 6 moves replicas by itself. A node whose replicas are
-/// all new has no other proof of the level while a member is down.
-FeatureLevel level_shown_by(const ClusterRecord& record, FeatureLevel offered) {
-  if (record.spreads && offered >= kHealingLevel) return kHealingLevel;
-  return record.resharding.map && offered >= kReshardingLevel ? kReshardingLevel : kFirstLevel;
-}
-
 }  // namespace
 
 FeatureLevels::FeatureLevels(NodeNumber self, std::uint32_t limit, const ClusterRecord& record,
@@ -39,6 +31,7 @@ FeatureLevels::FeatureLevels(NodeNumber self, std::uint32_t limit, const Cluster
     : self_(self),
       offered_(limit == 0 || limit > kNewestLevel ? kNewestLevel
                                                   : static_cast<FeatureLevel>(limit)),
+      least_(std::min(offered_, kOldestPeerLevel)),
       record_(record),
       is_connected_(std::move(is_connected)),
       clock_(clock),
@@ -64,11 +57,15 @@ FeatureLevel FeatureLevels::reached() const {
 }
 
 bool FeatureLevels::refuses(const net::Hello& hello) {
-  if (hello.feature_level >= reached()) return false;
-  log_.write({LogLine::Level::kWarning,
-              "refuses node " + std::to_string(hello.node) + ": it offers feature level " +
-                  std::to_string(hello.feature_level) + " and the cluster is at " +
-                  std::to_string(reached()) + "; upgrade that node"});
+  if (hello.feature_level >= std::max(least_, reached())) return false;
+  const std::string step =
+      hello.feature_level >= least_
+          ? " and the cluster is at " + std::to_string(reached()) + "; upgrade that node"
+          : " and this version needs " + std::to_string(least_) +
+                "; stop all nodes for the upgrade, or roll to 0.9.0 first, without --feature-level";
+  log_.write({LogLine::Level::kWarning, "refuses node " + std::to_string(hello.node) +
+                                            ": it offers feature level " +
+                                            std::to_string(hello.feature_level) + step});
   return true;
 }
 
@@ -79,23 +76,33 @@ void FeatureLevels::reconcile(const Replicas& replicas) {
     log_.write(
         {LogLine::Level::kInfo, "feature level " + std::to_string(logged_) + " is in force"});
   }
-  const FeatureLevel level = agreed();
-  if (level == kFirstLevel) return;
+  is_upgraded_ = due() >= least_;
   for (const auto& [group, replica] : replicas)
-    if (replica->serves()) raise(*replica, level);
+    if (replica->serves()) raise(*replica);
 }
 
 /// Proposes a due level raise ahead of the command, even for a new cluster's first write, because
 /// existing commands do more at a newer level.
-void FeatureLevels::prepare(Replica& leader, const Command& command) {
-  if (is_below(leader, offered_)) raise(leader, agreed());
+bool FeatureLevels::prepare(Replica& leader, const Command& command) {
+  if (is_below(leader, offered_)) {
+    if (due() < least_) return false;
+    raise(leader);
+  }
   if (before_proposal_) before_proposal_(leader, command);
+  return true;
 }
 
-std::optional<Error> FeatureLevels::admit_at(FeatureLevel needed, Replica* replica) {
-  const bool leads = replica != nullptr && replica->leads();
+Error FeatureLevels::lacks_majority() {
+  Error error(Errc::kUpgradePending,
+              "the data are of an older feature level: start a majority of the members with this "
+              "version");
+  error.retry_after_ms = 1000;
+  return error;
+}
+
+std::optional<Error> FeatureLevels::admit_at(FeatureLevel needed, bool leads) const {
   if (needed > offered_) return upgrade_pending(needed, self_, offered_);
-  if (needed <= std::max(founders_level(), level_shown_by(record_, offered_))) return std::nullopt;
+  if (needed <= founders_level()) return std::nullopt;
   if (needed > reached()) {
     for (const ClusterNode& node : record_.nodes) {
       const auto offer = offer_of(node);
@@ -117,8 +124,17 @@ FeatureLevel FeatureLevels::agreed() const {
   std::uint32_t lowest = offered_;
   for (const ClusterNode& node : record_.nodes)
     lowest = std::min(lowest, offer_of(node).value_or(kFirstLevel));
-  return std::max({reached(), founders_level(), level_shown_by(record_, offered_),
-                   static_cast<FeatureLevel>(lowest)});
+  return std::max({reached(), founders_level(), static_cast<FeatureLevel>(lowest)});
+}
+
+/// Every connected peer offers `least_`. A group's own majority would not do: it may be one node.
+FeatureLevel FeatureLevels::due() const {
+  const FeatureLevel level = agreed();
+  if (level >= least_) return level;
+  int lead = 0;
+  for (const ClusterNode& node : record_.nodes)
+    if (node.incarnation != 0 && !node.learner) lead += offer_of(node) ? 1 : -1;
+  return is_upgraded_ || lead > 0 ? least_ : level;
 }
 
 FeatureLevel FeatureLevels::founders_level() const {
@@ -133,31 +149,16 @@ FeatureLevel FeatureLevels::founders_level() const {
   return static_cast<FeatureLevel>(lowest);
 }
 
-bool FeatureLevels::allows_spanning() const {
-  const FeatureLevel level = reached();
-  if (level >= kSpanningLevel || offered_ < kSpanningLevel) return level >= kSpanningLevel;
-  return std::ranges::all_of(record_.nodes, [this, level](const ClusterNode& node) {
-    const std::optional<std::uint32_t> offer = offer_of(node);
-    return offer ? *offer >= kSpanningLevel : level == kFirstLevel;
-  });
-}
-
-bool FeatureLevels::others_may_span() const {
-  return reached() >= kSpanningLevel ||
-         std::ranges::all_of(record_.nodes, [this](const ClusterNode& node) {
-           return offer_of(node).value_or(kSpanningLevel) >= kSpanningLevel;
-         });
-}
-
 bool FeatureLevels::is_below(const Replica& replica, FeatureLevel level) const {
   const auto engine = engine_.lock();
   return engine && engine->level(replica.group()) < level;
 }
 
 /// Ignores the result: reconcile() retries a lost raise, and a duplicate raise changes nothing.
-void FeatureLevels::raise(Replica& leader, FeatureLevel level) {
+void FeatureLevels::raise(Replica& leader) {
+  const FeatureLevel level = due();
   const std::tuple proposal{leader.group(), leader.core().term(), level};
-  if (!is_below(leader, level) || !raising_.insert(proposal).second) return;
+  if (level < least_ || !is_below(leader, level) || !raising_.insert(proposal).second) return;
   CAIRN_INVARIANT(level <= offered_, "a node proposes no feature level above its own");
   Command command;
   command.kind = CommandKind::kRaiseLevel;

@@ -100,7 +100,7 @@ void LeaderGossip::announce(const DiskLoad& load) {
   for (const auto& [group, replica] : replicas_)
     if (replica->leads() && is_blocked(group)) report.blocked.push_back(group);
   for (const auto& [peer, facts] : links_.all()) {
-    if (facts.level < kHealingLevel || facts.load_told == report || !links_.up(peer)) continue;
+    if (facts.load_told == report || !links_.up(peer)) continue;
     const auto answered = [this, to = peer](const std::optional<RpcReply>& reply) {
       if (!reply) links_.set_load_told(to, std::nullopt);
     };

@@ -6,7 +6,6 @@
 #include <cstring>
 #include <utility>
 
-#include "kv/command/codec/feature_level.h"
 #include "kv/node/hosting/runtime/peer_trouble.h"
 #include "kv/node/replica/member/seams.h"
 #include "net/loop/lookup_failures.h"
@@ -15,7 +14,6 @@
 namespace cairn::kv {
 namespace {
 
-constexpr FeatureLevel kCompressedChunksLevel = kSixthLevel;
 constexpr std::size_t kBulkRoomBytes = 4u << 20;
 /// A removed node stays connected for this long, to learn of its removal and drop its replicas.
 constexpr Micros kGracePeriod = std::chrono::seconds{5};
@@ -100,7 +98,6 @@ void PeerLinks::connected(NodeNumber peer, const net::Hello& hello) {
   facts.foreign_cluster = 0;
   facts.incarnation = hello.incarnation;
   facts.nonce = hello.nonce;
-  facts.level = hello.feature_level;
   facts.fitness.preference = Fitness::Preference::kNone;  // The peer may have restarted.
   facts.load_told.reset();
   facts.founded = hello.founding.cluster_id != 0;
@@ -170,7 +167,7 @@ LinkFacts PeerLinks::link_to(NodeNumber peer) const {
   const auto facts = facts_.find(peer);
   if (facts == facts_.end()) return {};
   const bool may_compress = runtime_.seams().may_compress && runtime_.options().compress;
-  return {facts->second.round_trip, may_compress && facts->second.level >= kCompressedChunksLevel};
+  return {facts->second.round_trip, may_compress};
 }
 
 void PeerLinks::set_round_trip(NodeNumber peer, Micros round_trip) {
@@ -210,7 +207,7 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
     else if (!peer.up && facts.too_old)
       peer.trouble =
           "refused: it does not offer the cluster's feature level; upgrade it, or lift its "
-          "--feature-level";
+          "--feature-level; from 0.7.0 or earlier, stop all nodes for the upgrade";
     else if (peer.foreign)
       peer.trouble = "refused: it belongs to another cluster, " +
                      cluster_text(facts.foreign_cluster) +

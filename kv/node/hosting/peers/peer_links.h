@@ -32,8 +32,7 @@ struct PeerFacts {
   Fitness fitness{};
   /// When the peer last sent anything. It is empty for a joining node, which sends no messages.
   std::optional<Micros> heard_at{};
-  std::uint32_t level = 0;  // the feature level advertised in the peer's last handshake
-  Micros round_trip{0};     // 0: not known
+  Micros round_trip{0};  // 0: not known
   LoadReport load{};
   std::optional<LoadReport> load_told{};  // this node's load, as last sent to the peer
   std::uint64_t nonce = 0;                // identifies the peer's process that connected last

@@ -64,11 +64,6 @@ void Router::name_local_cause(Error& error) const {
   if (error.code == Errc::kNoLeader) error.code = cause.code;
 }
 
-/// Checks agreed() too, because reached() never rises on a node without replicas.
-bool Router::take_wide_sessions() const {
-  return levels_.reached() >= kWideSessionsLevel || levels_.agreed() >= kWideSessionsLevel;
-}
-
 bool Router::send_write(NodeNumber to, raft::GroupId group, const std::string& command,
                         Micros deadline, Written done) {
   if (to == membership_.self()) return propose_here(group, command, deadline, std::move(done));

@@ -33,7 +33,6 @@ class Router final : public Leaders {
   bool left_behind(raft::GroupId group) const override;
   [[nodiscard]] std::string name_of(raft::GroupId group) const override;
   void name_local_cause(Error& error) const override;
-  [[nodiscard]] bool take_wide_sessions() const override;
   bool send_write(NodeNumber to, raft::GroupId group, const std::string& command, Micros deadline,
                   Written done) override;
   /// While this node is stalled or cannot apply fast enough, its followers send reads to leaders.

@@ -10,6 +10,7 @@
 
 #include "kv/engine/engine.h"
 #include "kv/node/hosting/disk/node_storage.h"
+#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/leader_gossip.h"
 #include "kv/node/hosting/peers/peer_links.h"
 #include "kv/node/hosting/peers/replica_set.h"
@@ -35,7 +36,7 @@ class RaftDriver final : public ReplicaHost {
   RaftDriver(const Lifecycle& life, NodeRuntime& runtime, Ticker& ticker, NodeStorage& storage,
              const ReplicaSet& replicas, PeerLinks& links, const RoundTrips& round_trips,
              SnapshotOutbox& outbox, LeaderGossip& gossip, LogArchive& archive,
-             const MemberPositions& positions)
+             const MemberPositions& positions, FeatureLevels& levels)
       : life_(life),
         runtime_(runtime),
         ticker_(ticker),
@@ -46,7 +47,8 @@ class RaftDriver final : public ReplicaHost {
         outbox_(outbox),
         gossip_(gossip),
         archive_(archive),
-        positions_(positions) {}
+        positions_(positions),
+        levels_(levels) {}
   void set_groups(std::size_t count) { is_dirty_.resize(count); }
 
   /// Handles the Raft cores' pending output now: log writes, messages and entries to apply.
@@ -102,6 +104,8 @@ class RaftDriver final : public ReplicaHost {
   bool takes_plain_batches(raft::GroupId group) const override {
     return storage_.has_engine() && storage_.engine().takes_plain_batches(group);
   }
+  bool awaits_raise(const Replica& replica) const override { return levels_.awaits_raise(replica); }
+  void raise_level(Replica& leader) override { levels_.raise(leader); }
   /// Compares with 2 because one of the groups holds the metadata and is not a partition.
   bool has_several_partitions() const override { return is_dirty_.size() > 2; }
   RevisionClock* shared_revisions() override { return &shared_revisions_; }
@@ -135,6 +139,7 @@ class RaftDriver final : public ReplicaHost {
   LeaderGossip& gossip_;
   LogArchive& archive_;
   const MemberPositions& positions_;
+  FeatureLevels& levels_;
 
   LeaderLeaseClock leader_lease_clock_{*runtime_.seams().clock};
   LeaseTime lease_time_{runtime_};

@@ -112,6 +112,9 @@ class ReplicaHost {
   }
   /// Returns Engine::takes_plain_batches().
   [[nodiscard]] virtual bool takes_plain_batches(raft::GroupId /*group*/) const { return false; }
+  /// Says whether the group's feature level is too low for it to serve.
+  [[nodiscard]] virtual bool awaits_raise(const Replica& /*replica*/) const { return false; }
+  virtual void raise_level(Replica& /*leader*/) {}
   /// Says whether odd revisions are left to the decisions of transactions across partitions.
   [[nodiscard]] virtual bool has_several_partitions() const { return false; }
   /// The clock that the groups share of which this node is the only member. Their stamps then rise
@@ -335,6 +338,10 @@ class Replica {
   void read_state(std::uint64_t request, raft::Index index);
   void read_failed(std::uint64_t request);
   [[nodiscard]] std::size_t count_reads() const;
+  /// No read is confirmed while this holds, and so the replica does not become ready.
+  [[nodiscard]] bool awaits_raise() const {
+    return awaits_raise_ = awaits_raise_ && host_.awaits_raise(*this);
+  }
   void finish_reads();
   void finish_round(const Round& round);
   void sample_growth();
@@ -367,6 +374,7 @@ class Replica {
   Micros prompt_until_{0};
   bool frozen_ = false;
   bool caught_up_ = false;
+  mutable bool awaits_raise_ = true;  // A level never falls, so the host is not asked for long.
   bool far_behind_ = false;
   bool seeking_readiness_ = false;
   bool resigned_ = false;

@@ -49,7 +49,7 @@ void Replica::tell_clock() {
 }
 
 std::optional<raft::Index> Replica::lease_index() const {
-  if (!leases_ || frozen_ || resigned_ || lacks_answered()) return std::nullopt;
+  if (!leases_ || frozen_ || resigned_ || lacks_answered() || awaits_raise()) return std::nullopt;
   return core_.lease_read(static_cast<std::uint64_t>(host_.leader_lease_now().count()));
 }
 
@@ -72,7 +72,8 @@ void Replica::update_read_permit() {
   if (!read_permit_->enabled()) return;
   ReadPermit::Facts facts{.readable = may_show() && !frozen_ && !resigned_};
   facts.lacks_answered = lacks_answered();
-  if (facts.readable && serves() && (read_permit_->alone() || core_.commit() <= applied_)) {
+  if (facts.readable && serves() && !awaits_raise() &&
+      (read_permit_->alone() || core_.commit() <= applied_)) {
     const raft::Configuration& members = core_.config();
     facts.sole_voter = members.voters.size() == 1 && members.voters_outgoing.empty() &&
                        members.voters.front() == core_.leader() && core_.config_index() <= applied_;
@@ -108,6 +109,7 @@ void Replica::batch_applied() {
   if (told_core_ == applied_) return;
   told_core_ = applied_;
   awake().applied(applied_);
+  if (awaits_raise() && serves()) host_.raise_level(*this);
   finish_reads();
   host_.mark_dirty(*this);
 }
@@ -154,6 +156,7 @@ void Replica::read_failed(std::uint64_t request) {
 }
 
 void Replica::finish_reads() {
+  if (awaits_raise()) return;
   while (!reads_waiting_.empty() && reads_waiting_.begin()->first <= applied_) {
     const Round ready = std::move(reads_waiting_.begin()->second);
     reads_waiting_.erase(reads_waiting_.begin());

@@ -99,8 +99,6 @@ class Leaders {
   [[nodiscard]] virtual bool left_behind(raft::GroupId group) const = 0;
   /// Returns a name such as "partition 3", or an empty string if there is only one partition.
   [[nodiscard]] virtual std::string name_of(raft::GroupId /*group*/) const { return {}; }
-  /// Says whether the groups are at kWideSessionsLevel, or reach it before their next command.
-  [[nodiscard]] virtual bool take_wide_sessions() const { return false; }
   /// On a node without peers, replaces a lack of a leader or a quorum by the real cause.
   virtual void name_local_cause(Error& /*error*/) const {}
   /// Makes the error of a call that the group has not answered say which partition it is about.

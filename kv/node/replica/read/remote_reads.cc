@@ -34,7 +34,7 @@ bool concerns_the_node(const Error& refusal) {
 std::string encode_relayed(raft::GroupId group, const Request& request) {
   std::string body;
   append_le<std::uint32_t>(body, group);
-  return body + encode_for_peer(request);
+  return body + encode_tagged(request);
 }
 
 RemoteReads::RemoteReads(Runtime& runtime, PeerCalls& peers, Leaders& leaders,
@@ -54,34 +54,25 @@ std::optional<Reply> decode_relayed_reply(std::string_view bytes) {
   return reply ? std::optional(std::move(*reply)) : std::nullopt;
 }
 
-/// Wraps `done` to check the reply's type, and to handle peers of earlier releases. Such a peer
-/// does not say how it served a read. It asks a quorum instead of honouring `max_age`, and ignores
-/// `revision`, which makes its answer useless.
+/// Wraps `done` to check the reply's type.
 template <class T>
-Callback<RpcReply> RemoteReads::expecting(const Freshness& fresh, Callback<T> done) {
-  return [fresh, done = std::move(done)](Result<RpcReply> reply) {
+Callback<RpcReply> RemoteReads::expecting(Callback<T> done) {
+  return [done = std::move(done)](Result<RpcReply> reply) {
     if (!reply) return done(reply.error());
     T* const answer = std::get_if<T>(&*reply);
     if (answer == nullptr) return done(unreadable_answer());
-    if (fresh.revision != 0 && answer->served.path != ReadPath::kHistory)
-      return done(try_again(Errc::kUpgradePending,
-                            "the node that has the partition cannot read the past: upgrade it",
-                            1000));
-    if (answer->served.path == ReadPath::kLocal && !answer->served.age && !fresh.eventual)
-      answer->served = {fresh.lease ? ReadPath::kLease : ReadPath::kReadIndex,
-                        std::chrono::milliseconds{0}};
     done(std::move(*answer));
   };
 }
 
 void RemoteReads::ask(const PartitionRead& read, const ReadRequest& request,
                       Callback<ReadResult> done) {
-  begin(read, RequestKind::kRead, encode_request(request), expecting(read.fresh, std::move(done)));
+  begin(read, RequestKind::kRead, encode_request(request), expecting(std::move(done)));
 }
 
 void RemoteReads::ask(const PartitionRead& read, const ScanRequest& request,
                       Callback<PageReply> done) {
-  begin(read, RequestKind::kScan, encode_request(request), expecting(read.fresh, std::move(done)));
+  begin(read, RequestKind::kScan, encode_request(request), expecting(std::move(done)));
 }
 
 void RemoteReads::ask(const PartitionRead& read, PeerTask task, Callback<NodeNumber> done) {

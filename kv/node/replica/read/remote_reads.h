@@ -98,7 +98,7 @@ class RemoteReads final : public LeaderCalls {
     };
   }
   template <class T>
-  [[nodiscard]] static Callback<RpcReply> expecting(const Freshness& fresh, Callback<T> done);
+  [[nodiscard]] static Callback<RpcReply> expecting(Callback<T> done);
   void relay(const PartitionRead& read, RequestKind kind, std::string body,
              Callback<AdminReply> done);
   void relay_to(NodeNumber node, Micros deadline, RequestKind kind, std::string body,

@@ -195,8 +195,7 @@ void Forwarder::number_waiting(raft::GroupId group, Session& session) {
   const auto room = [&] {
     if (session.calls.empty()) return true;
     const std::uint64_t ahead = session.next_sequence - session.calls.begin()->first;
-    return ahead < kWindow ||
-           (ahead < kWindow * kWideSessionFactor && leaders_.take_wide_sessions());
+    return ahead < kWindow * kWideSessionFactor;
   };
   // No more than wait now: a callback that submits again at once must not keep this turn for ever.
   for (std::size_t left = session.unnumbered.size(); left > 0 && session.open; --left) {

@@ -25,24 +25,19 @@ namespace cairn::kv {
   return no_leader("no leader that decides about it can be reached");
 }
 
-/// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
-inline constexpr std::string_view kUndecidedDetail =
-    "an undecided transaction holds one of the keys, and waits for ";
-
 /// `decider` names the partition that the transaction waits for, and may be empty.
 [[nodiscard]] inline Error still_undecided(const std::string& decider) {
-  return no_leader(decider.empty() ? "undecided transactions hold one of the keys: try again"
-                                   : std::string(kUndecidedDetail) + decider)
+  return no_leader(decider.empty()
+                       ? "undecided transactions hold one of the keys: try again"
+                       : "an undecided transaction holds one of the keys, and waits for " + decider)
       .because(ErrorReason::kUndecided);
 }
-
-/// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
-inline constexpr std::string_view kPinGoneDetail = "the moment of the list is no longer kept";
 
 /// The error for a paginated scan whose pinned snapshot is gone. A client sees it only if its scan
 /// has lost several snapshots in a row.
 [[nodiscard]] inline Error pin_is_gone() {
-  return Error(Errc::kTimeout, std::string(kPinGoneDetail)).because(ErrorReason::kPinGone);
+  return Error(Errc::kTimeout, "the moment of the list is no longer kept")
+      .because(ErrorReason::kPinGone);
 }
 
 [[nodiscard]] inline Error overloaded(std::string detail) {

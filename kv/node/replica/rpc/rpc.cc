@@ -199,15 +199,6 @@ struct ReplyWriter {
   }
 };
 
-/// A peer up to release 0.3.0 gives its reason only as a sentence, and nothing but this reads it.
-ErrorReason read_reason(wire::Failure::Reader f) {
-  if (f.getReason() != 0) return static_cast<ErrorReason>(f.getReason() - 1);
-  const std::string_view detail = f.getDetail().cStr();
-  if (detail.ends_with(kMovedDetail)) return ErrorReason::kKeysMoved;
-  if (detail.starts_with(kUndecidedDetail)) return ErrorReason::kUndecided;
-  return detail == kPinGoneDetail ? ErrorReason::kPinGone : ErrorReason::kNone;
-}
-
 std::optional<RpcReply> read_failure(wire::Failure::Reader f) {
   if (f.getCode() < static_cast<int>(Errc::kBadRequest) ||
       f.getCode() > static_cast<int>(kErrcLast) ||
@@ -219,7 +210,7 @@ std::optional<RpcReply> read_failure(wire::Failure::Reader f) {
   r.error.retry_after_ms = f.getRetryAfterMs();
   r.error.revision = f.getRevision();
   r.error.detail = f.getDetail().cStr();
-  r.error.reason = read_reason(f);
+  if (f.getReason() != 0) r.error.reason = static_cast<ErrorReason>(f.getReason() - 1);
   r.leader = f.getLeader();
   return r;
 }

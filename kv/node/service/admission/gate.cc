@@ -152,7 +152,7 @@ std::optional<Error> Gate::check_txn_request(const Intent& what, const Txn& txn)
                          ? check_entry(what, bytes_stored_by(members), txn.idempotency_key)
                          : check_read(what))
     return refused;
-  return check_txn(members, runtime_.options(), routes_, may_span_());
+  return check_txn(members, runtime_.options());
 }
 
 std::optional<Error> Gate::check_other_request(const Intent& what) {
@@ -179,10 +179,10 @@ std::optional<Error> Gate::check_command(const Intent& what, const Caller& who) 
   if (command.kind == CommandKind::kWrite) {
     if (auto bad = check_operations(command.operations)) return bad;
     if (!is_extended(command)) return std::nullopt;
-    return check_write_extensions(command, runtime_.options(), routes_, may_span_());
+    return check_write_extensions(command, runtime_.options());
   }
   if (command.kind == CommandKind::kTxn)
-    return check_txn(TxnMembers(command.txn), runtime_.options(), routes_, may_span_());
+    return check_txn(TxnMembers(command.txn), runtime_.options());
   if (what.kind == Intent::Kind::kRemovePrefix) return check_prefix(command, what.partition);
   const bool opens_session =
       command.kind == CommandKind::kOpenSession && command.session.client != 0;
@@ -209,8 +209,6 @@ std::optional<Error> Gate::check_operations(const std::vector<Operation>& operat
   if (operations.empty()) return Error(Errc::kBadRequest, "the batch is empty");
   const Options& limits = runtime_.options();
   const bool several = operations.size() > 1;
-  const bool confined = several && !may_span_();
-  const raft::GroupId group = confined ? routes_.group_of(operations.front().key) : 0;
   std::size_t bytes = 0;
   for (const Operation& op : operations) {
     if (auto bad = check_key(op.key)) return bad;
@@ -219,10 +217,6 @@ std::optional<Error> Gate::check_operations(const std::vector<Operation>& operat
     if (op.value.size() > limits.value_bytes_max)
       return Error(Errc::kTooLarge,
                    "the value is over " + std::to_string(limits.value_bytes_max) + " bytes");
-    if (confined && routes_.group_of(op.key) != group)
-      return Error(Errc::kCrossPartition,
-                   "the batch's keys live in different partitions: give them a common {tag}, or "
-                   "finish the upgrade to feature level 5");
     bytes += op.key.size() + op.value.size();
   }
   if (operations.size() > limits.batch_operations_max)

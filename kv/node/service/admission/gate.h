@@ -56,8 +56,6 @@ class Gate {
   [[nodiscard]] bool must_see_reads(Caller::Kind caller) const;
   [[nodiscard]] const RequestObservers& observers() const { return observers_; }
   void set_rule(GateRule rule) { rule_ = std::move(rule); }
-  /// Until `allowed` returns true, all keys of a request must be in one partition.
-  void allow_spanning_if(std::function<bool()> allowed) { may_span_ = std::move(allowed); }
 
  private:
   /// Checks a request from a peer. It skips the limits, because the node that took the request from
@@ -91,7 +89,6 @@ class Gate {
   GateRule rule_;
   RequestObservers observers_;
   RequestObserver* credentials_observer_ = nullptr;
-  std::function<bool()> may_span_ = [] { return false; };
 };
 
 }  // namespace cairn::kv

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "cairn/kv/lease.h"
-#include "kv/cluster/placement/scope.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/txn_codec.h"
 
@@ -111,16 +110,14 @@ std::optional<Error> check_written_once(std::string_view part, std::span<const T
                                              " writes too; a branch writes each key at most once"});
 }
 
-/// Checks a transaction's members one by one, and sums their bytes. Unless `may_span` is set, it
-/// also checks that they are all in one partition.
+/// Checks a transaction's members one by one, and sums their bytes.
 class MemberChecks {
  public:
-  MemberChecks(const Options& limits, const Routes& routes, bool may_span)
-      : limits_(limits), routes_(routes), partitions_(may_span ? 1 : routes.partitions()) {}
+  explicit MemberChecks(const Options& limits) : limits_(limits) {}
 
   std::optional<Error> key(std::string_view key) {
     if (key.empty()) return Error(Errc::kKeyEmpty, "the key is empty");
-    return place(key, true);
+    return prefix(key);
   }
 
   std::optional<Error> condition(const Compare& compare) {
@@ -136,7 +133,7 @@ class MemberChecks {
     if (compare.end.size() > kTxnEndBytesMax)
       return over_limit(Errc::kKeyTooLarge, "the end", kTxnEndBytesMax, "bytes");
     bytes_ += compare.end.size();
-    return place(compare.key, range_in_one_partition(compare.key, compare.end, partitions_));
+    return prefix(compare.key);
   }
 
   std::optional<Error> branch(std::string_view part, std::span<const TxnOp> operations) {
@@ -167,38 +164,18 @@ class MemberChecks {
   }
 
   std::optional<Error> prefix(std::string_view prefix) {
-    return place(prefix, prefix_in_one_partition(prefix, partitions_));
-  }
-
-  std::optional<Error> place(std::string_view key, bool in_one_partition) {
-    if (key.size() > limits_.key_bytes_max)
-      return over_limit(Errc::kKeyTooLarge, "the key", limits_.key_bytes_max, "bytes");
-    bytes_ += key.size();
-    if (!in_one_partition)
-      return Error(Errc::kCrossPartition,
-                   "the prefix or range spans several partitions: below feature level 5 it must "
-                   "contain a whole {tag}");
-    if (partitions_ == 1) return std::nullopt;
-    const raft::GroupId group = routes_.group_of(key);
-    if (group_.value_or(group) != group)
-      return Error(Errc::kCrossPartition,
-                   "the key lives in another partition than the first: give them a common {tag}, "
-                   "or finish the upgrade to feature level 5");
-    group_ = group;
-    return std::nullopt;
+    bytes_ += prefix.size();
+    if (prefix.size() <= limits_.key_bytes_max) return std::nullopt;
+    return over_limit(Errc::kKeyTooLarge, "the key", limits_.key_bytes_max, "bytes");
   }
 
   const Options& limits_;
-  const Routes& routes_;
-  const std::uint32_t partitions_;
-  std::optional<raft::GroupId> group_;
   std::size_t bytes_ = 0;
 };
 
 }  // namespace
 
-std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits, const Routes& routes,
-                               bool may_span) {
+std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits) {
   const std::size_t most = limits.batch_operations_max;
   const std::size_t operations = txn.then.size() + txn.otherwise.size();
   if (txn.conditions.size() > most)
@@ -211,7 +188,7 @@ std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits, con
   }
   if (txn.result.size() > kTxnResultBytesMax)
     return over_limit(Errc::kTooLarge, "the result", kTxnResultBytesMax, "bytes");
-  MemberChecks checks(limits, routes, may_span);
+  MemberChecks checks(limits);
   for (std::size_t i = 0; i < txn.conditions.size(); ++i)
     if (auto bad = checks.condition(txn.conditions[i])) return at_member("if", i, std::move(*bad));
   if (auto bad = checks.branch("then", txn.then)) return bad;
@@ -232,8 +209,7 @@ std::uint64_t bytes_stored_by(const TxnMembers& txn) {
   return std::max(bytes_of(txn.then) + txn.result.size(), bytes_of(txn.otherwise));
 }
 
-std::optional<Error> check_write_extensions(const Command& write, const Options& limits,
-                                            const Routes& routes, bool may_span) {
+std::optional<Error> check_write_extensions(const Command& write, const Options& limits) {
   std::size_t bytes = 0;
   for (const Operation& op : write.operations) {
     if (auto bad = check_lifetime(op.lease, std::chrono::milliseconds(op.ttl_ms))) return bad;
@@ -242,7 +218,7 @@ std::optional<Error> check_write_extensions(const Command& write, const Options&
   if (write.requirements.empty()) return std::nullopt;
   if (write.requirements.size() > limits.batch_operations_max)
     return over_limit(Errc::kTooLarge, "the batch", limits.batch_operations_max, "requirements");
-  MemberChecks checks(limits, routes, may_span);
+  MemberChecks checks(limits);
   if (auto bad = checks.key(write.operations.front().key)) return bad;
   bytes -= checks.bytes();  // the first key is in both sums
   for (std::size_t i = 0; i < write.requirements.size(); ++i)

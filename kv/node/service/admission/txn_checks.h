@@ -11,7 +11,6 @@
 #include "cairn/kv/options.h"
 #include "cairn/kv/txn.h"
 #include "kv/command/codec/command.h"
-#include "kv/node/replica/routing/routes.h"
 
 namespace cairn::kv {
 
@@ -27,17 +26,13 @@ struct TxnMembers {
   std::string_view result;
 };
 
-/// Checks that the transaction can be encoded as a command and writes no key twice. Unless
-/// `may_span` is set, all its keys must also be in one partition.
-[[nodiscard]] std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits,
-                                             const Routes& routes, bool may_span = false);
+/// Checks that the transaction can be encoded as a command and writes no key twice.
+[[nodiscard]] std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits);
 /// Returns the bytes of keys and values that the transaction may add to the state.
 [[nodiscard]] std::uint64_t bytes_stored_by(const TxnMembers& txn);
 
 /// Checks the requirements and lifetimes of a kWrite whose operations have passed the gate.
 [[nodiscard]] std::optional<Error> check_write_extensions(const Command& write,
-                                                          const Options& limits,
-                                                          const Routes& routes,
-                                                          bool may_span = false);
+                                                          const Options& limits);
 
 }  // namespace cairn::kv

@@ -91,7 +91,6 @@ void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t sin
 }
 
 void LeaseBranches::count_partitions(Micros deadline, Callback<std::uint32_t> done) {
-  if (!levels_.others_may_span()) return done(routes_.partitions());
   const auto decode = [](std::string_view bytes) {
     const auto count = decode_peer_message<PartitionCount>(bytes);
     return count ? std::optional(count->partitions) : std::nullopt;

@@ -1,4 +1,4 @@
-// Manages leases with keys in several partitions, from feature level 5 on. The granting partition
+// Manages leases with keys in several partitions. The granting partition
 // (the home) alone decides when a lease ends. Each other partition keeps the lease's keys under a
 // local record (a branch) until the home ends that record. Only the event loop uses this class.
 #pragma once
@@ -13,7 +13,6 @@
 #include <vector>
 
 #include "kv/command/codec/lease_command.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/replica/rpc/fan_out.h"
@@ -23,19 +22,11 @@ namespace cairn::kv {
 
 class LeaseBranches {
  public:
-  LeaseBranches(Runtime& runtime, const Routes& routes, const FeatureLevels& levels,
-                LeaseCalls& calls)
-      : runtime_(runtime), routes_(routes), levels_(levels), calls_(calls) {}
+  LeaseBranches(Runtime& runtime, const Routes& routes, LeaseCalls& calls)
+      : runtime_(runtime), routes_(routes), calls_(calls) {}
 
   /// Says whether leases can have records in other partitions (branches) that this class manages.
-  [[nodiscard]] bool in_use() const {
-    return routes_.resharding() || (routes_.partitions() > 1 && levels_.allows_spanning());
-  }
-  /// Says whether leases may have records in other partitions (branches). Other nodes may have
-  /// learned of feature level 5 before this node, and created such records.
-  [[nodiscard]] bool may_exist() const {
-    return routes_.partitions() > 1 && levels_.others_may_span();
-  }
+  [[nodiscard]] bool in_use() const { return routes_.resharding() || routes_.partitions() > 1; }
   /// Reads the lease in one partition linearizably, here or on another node.
   void read(raft::GroupId group, LeaseId id, bool with_keys, Micros deadline,
             LeaseCalls::Done done);
@@ -80,7 +71,6 @@ class LeaseBranches {
 
   Runtime& runtime_;
   const Routes& routes_;
-  const FeatureLevels& levels_;
   LeaseCalls& calls_;
   std::deque<Place> to_maintain_;
   std::set<Place> maintaining_;  // queued or running

@@ -255,7 +255,7 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
       const Lease revoked{.id = id, .revision = first->revision, .replayed = first->replayed};
       const bool was_one_step =
           !first->has_branches && !first->more && first->leases.front().ended();
-      if (was_one_step || !branches_.may_exist() || !routes_.known(home_group(id)))
+      if (was_one_step || routes_.partitions() <= 1 || !routes_.known(home_group(id)))
         return done(revoked);
       // A retry searches from an earlier map epoch: its first attempt may have begun under any
       // earlier map, and the home partition may have forgotten the lease's branches since.
@@ -268,7 +268,7 @@ void LeaseService::revoke(LeaseRequest&& request, AuthStamp auth_stamp, Micros d
     };
     revoke_at_home(LeaseRequest(request), auth_stamp, deadline, at_home);
   };
-  if (!branches_.may_exist()) return begin({.id = id});
+  if (routes_.partitions() <= 1) return begin({.id = id});
   auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
     const LeaseStatus home = report->leases.front();
@@ -349,51 +349,19 @@ void LeaseService::bind(raft::GroupId group, LeaseId id, bool was_bound, Micros 
                         Callback<void> done) {
   confirm_absence(id, deadline, done);
   if (home_of(id, routes_.partitions()) >= routes_.partitions()) return done(lease_not_found());
-  if (branches_.in_use()) {
-    auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
-      if (!report) return done(report.error());
-      const LeaseStatus& home = report->leases.front();
-      const bool has_timed_branch =
-          home.state == LeaseState::kElsewhere && home.partition == partition_in(group);
-      if (!has_timed_branch) return branches_.attach(group, home, was_bound, deadline, done);
-      was_bound ? done({}) : follow_home(group, home, deadline, done);
-    };
-    return branches_.read(home_group(id), id, false, deadline, std::move(was_read));
-  }
-  if (was_bound) return done({});
-  calls_.send(home_group(id), {.kind = LeaseCommand::Kind::kBind, .id = id}, deadline,
-              [this, group, deadline, done = std::move(done)](const Result<LeaseReport>& report) {
-                if (!report) return done(report.error());
-                follow_home(group, report->leases.front(), deadline, done);
-              });
-}
-
-/// Creates the lease's record in `group`, registers it with the granting partition, then confirms
-/// it. A second record is never registered, so a late step cannot revive a lease that has ended.
-void LeaseService::follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
-                               const Callback<void>& done) {
-  const std::uint32_t partition = partition_in(group);
-  if (lease.ended()) return done(lease_not_found());
-  if (lease.state == LeaseState::kElsewhere && lease.partition == partition)
-    return keep_alives_.renew(group, {lease.id, lease.branch, lease.remaining_ms}, deadline,
-                              [done](const Result<KeepAlives::Renewed>& confirmed) {
-                                done(confirmed ? Result<void>() : confirmed.error());
-                              });
-  if (lease.state != LeaseState::kUnbound) return done(Error(Errc::kCrossPartition));
-  const auto bound = [this, group, deadline, done](const Result<LeaseReport>& report) {
+  auto was_read = [=, this, done = std::move(done)](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
-    follow_home(group, report->leases.front(), deadline, done);
+    const LeaseStatus& home = report->leases.front();
+    const bool has_timed_branch =
+        home.state == LeaseState::kElsewhere && home.partition == partition_in(group);
+    if (!has_timed_branch) return branches_.attach(group, home, was_bound, deadline, done);
+    if (was_bound) return done({});
+    keep_alives_.renew(group, {home.id, home.branch, home.remaining_ms}, deadline,
+                       [done](const Result<KeepAlives::Renewed>& confirmed) {
+                         done(confirmed ? Result<void>() : confirmed.error());
+                       });
   };
-  const LeaseId id = lease.id;
-  calls_.send(group, {.kind = LeaseCommand::Kind::kPrepare, .id = id, .ttl_ms = lease.ttl_ms},
-              deadline, [=, this](const Result<LeaseReport>& prepared) {
-                if (!prepared) return done(prepared.error());
-                const LeaseCommand command{.kind = LeaseCommand::Kind::kBind,
-                                           .id = id,
-                                           .partition = partition,
-                                           .revision = prepared->leases.front().branch};
-                calls_.send(home_group(id), command, deadline, bound);
-              });
+  branches_.read(home_group(id), id, false, deadline, std::move(was_read));
 }
 
 }  // namespace cairn::kv

@@ -1,8 +1,8 @@
 // Answers the requests about leases that have passed the gate.
 //
 // A lease lives in its home, the partition that granted it, and has a branch wherever else it has
-// keys (lease_branches.h). Below feature level 5 it can have only one branch. That branch has a
-// timer of its own, so a keep-alive renews both home and branch, even after the level has risen.
+// keys (lease_branches.h). A branch that was made below feature level 5 has a timer of its own, so
+// a keep-alive renews both home and branch.
 #pragma once
 
 #include "cairn/kv/lease.h"
@@ -31,8 +31,7 @@ class LeaseService {
   /// Inspects the lease in the local replica of `group`, which granted it or has a record of it.
   void inspect_here(raft::GroupId group, LeaseId id, Micros deadline, Callback<Lease> done);
   /// Lets keys in `group` use a lease that another partition granted. `was_bound` says that the
-  /// lease was bound recently. Below feature level 5, fails with kCrossPartition if the lease is
-  /// already bound to a different partition.
+  /// lease was bound recently.
   void bind(raft::GroupId group, LeaseId id, bool was_bound, Micros deadline, Callback<void> done);
 
  private:
@@ -60,9 +59,6 @@ class LeaseService {
   /// Goes on with a revocation in one partition until no key is left there.
   void remove_keys(raft::GroupId group, LeaseId id, Micros deadline, LeaseCalls::Done done,
                    AuthStamp auth_stamp = {});
-  /// Takes the next step of bind(), given the status reported by the lease's granting partition.
-  void follow_home(raft::GroupId group, const LeaseStatus& lease, Micros deadline,
-                   const Callback<void>& done);
 
   Runtime& runtime_;
   Ticker& ticker_;

@@ -49,14 +49,10 @@ struct Prerequisites::Job {
   Micros deadline{0};
   Callback<Answer> done;
   std::set<LeaseId> leases;  // the leases that are still to be bound
-  // Findings of the preparatory steps that the key's partition does not know. answer() uses
-  // `newest_token` and `lease_elsewhere` to make a refusal more precise.
+  /// What the lock's partition has said, which answer() uses to make a refusal more precise.
   Revision newest_token = 0;
-  bool lease_elsewhere = false;
 
   void answer(Result<Answer> result) const {
-    if (result && result->error == Errc::kLeaseNotFound && lease_elsewhere)
-      result->error = Errc::kCrossPartition;
     if (result && result->error == Errc::kStaleToken)
       result->revision = std::max(result->revision, newest_token);
     done(std::move(result));
@@ -89,12 +85,9 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
     const bool was_bound = is_known({job->group, id, {}, 0});
     return leases_.bind(job->group, id, was_bound, job->deadline,
                         [=, this](const Result<void>& bound) {
-                          if (bound) {
-                            if (!was_bound) note({job->group, id, {}, 0});
-                          } else if (bound.error().code == Errc::kCrossPartition)
-                            job->lease_elsewhere = true;
-                          else if (bound.error().code != Errc::kLeaseNotFound)
+                          if (!bound && bound.error().code != Errc::kLeaseNotFound)
                             return job->done(not_begun(bound.error()));
+                          if (bound && !was_bound) note({job->group, id, {}, 0});
                           bind_next(job);
                         });
   }

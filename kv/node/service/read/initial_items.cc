@@ -118,9 +118,7 @@ class InitialRead : public std::enable_shared_from_this<InitialRead> {
 
   void go_on() {
     watch_.cursor = at_.base;
-    if (auto valid =
-            prepare_poll(watch_, parts_.routes, cluster(), {}, place_, parts_.watches.may_span());
-        !valid)
+    if (auto valid = prepare_poll(watch_, parts_.routes, cluster(), {}, place_); !valid)
       return done_(valid.error());
     if (at_.limit == 0) return poll(&InitialRead::changes_read);
     if (!watch_.key.empty()) return read_key();

@@ -24,8 +24,8 @@ struct Lists::Job {
   ListMoment moment;  // the scan's snapshot; names each group's pin holder, or kNobody
   Micros deadline{0};
   Callback<ScanResult> done;
-  unsigned moments_left = 8;      // snapshot attempts left; a pin may be lost between rounds
-  bool met_transactions = false;  // A partition has shown that the cluster is at feature level 5.
+  unsigned moments_left = 8;  // snapshot attempts left; a pin may be lost between rounds
+  bool was_cut = false;       // Its pages were advanced to one revision.
 };
 
 namespace {
@@ -50,10 +50,9 @@ void name_newest_change(ListMoment& moment, const std::vector<PageReply>& pages)
 
 }  // namespace
 
-bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) const {
+bool Lists::pins_parts(const ScanOptions& options, const KeySet& readable) {
   return (options.read.fence || freshness_of(options.read).is_linearizable()) &&
-         options.read.revision == 0 && levels_.agreed() >= kCoordinationLevel &&
-         has_gaps(readable, options) &&
+         options.read.revision == 0 && has_gaps(readable, options) &&
          !decode_list_cursor(options.cursor).value_or(ListCursor{}).moment.past;
 }
 
@@ -111,13 +110,9 @@ void Lists::begin_moment(const JobPtr& job) {
   const auto renew_moment = [this, job](const PartitionMap& map) {
     finish(*job);
     job->groups = groups_of_scan(job->options, map);
-    // Pin only at a high enough feature level: a member of an earlier release neither pins nor
-    // knows the cursor.
     const Freshness fresh = freshness_of(job->options.read);
-    const bool cuts = is_cut(job->options.read, job->groups.size()) && map.size() > 1 &&
-                      (job->met_transactions || levels_.allows_spanning());
-    const bool pins = cuts || job->readable ||
-                      (!job->options.count_only && levels_.agreed() >= kCoordinationLevel);
+    const bool cuts = is_cut(job->options.read, job->groups.size()) && map.size() > 1;
+    const bool pins = cuts || job->readable || !job->options.count_only;
     job->moment = {.list = pins ? std::max<std::uint64_t>(runtime_.random(), 1) : 0,
                    .revision = fresh.min_revision,
                    .past = fresh.revision != 0,
@@ -127,9 +122,8 @@ void Lists::begin_moment(const JobPtr& job) {
   };
   Callback<ScanResult> was_read = [this, job](Result<ScanResult> result) {
     if (result) return answer(*job, std::move(*result));
-    if ((job->met_transactions || job->readable) &&
-        result.error().reason == ErrorReason::kPinGone && --job->moments_left > 0 &&
-        runtime_.now() < job->deadline)
+    if ((job->was_cut || job->readable) && result.error().reason == ErrorReason::kPinGone &&
+        --job->moments_left > 0 && runtime_.now() < job->deadline)
       return begin_moment(job);
     finish(*job);
     std::exchange(job->done, nullptr)(std::move(result));
@@ -147,12 +141,10 @@ void Lists::begin_moment(const JobPtr& job) {
       });
     };
   }
-  PageSource same_moment;
-  if (levels_.agreed() >= kCoordinationLevel)
-    same_moment = [this, job](auto&&... page) {
-      // Allow half of the remaining time for the rest of a page, since a short page is valid too.
-      pinned_pages(job, runtime_.now() + (job->deadline - runtime_.now()) / 2)(page...);
-    };
+  PageSource same_moment = [this, job](auto&&... page) {
+    // Allow half of the remaining time for the rest of a page, since a short page is valid too.
+    pinned_pages(job, runtime_.now() + (job->deadline - runtime_.now()) / 2)(page...);
+  };
   scan_groups(routes_.map(), renew_moment, std::move(first),
               std::bind_front(&Lists::read_first_page, this, job), std::move(was_read),
               std::bind_front(&Lists::cut_at_one_revision, this, job), std::move(same_moment),
@@ -179,7 +171,7 @@ void Lists::read_first_page(const JobPtr& job, std::size_t index, raft::GroupId 
     const bool fits = job->moment.past ? reply->epoch <= known.epoch : reply->epoch == known.epoch;
     fits ? done(std::move(reply)) : done(keys_moved());
   };
-  read_page_({group, for_peers(std::move(range)), fresh, pin}, job->deadline, std::move(was_read));
+  read_page_({group, std::move(range), fresh, pin}, job->deadline, std::move(was_read));
 }
 
 void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& range,
@@ -194,8 +186,8 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
     if (pages.size() > 1 && !job->moment.past) name_newest_change(job->moment, pages);
     return done(std::move(pages));
   }
-  job->met_transactions = true;
-  // Restart if nothing was pinned, which happens when this node did not know the new feature level.
+  job->was_cut = true;
+  // Restart if nothing was pinned, because the cluster had one partition when the scan began.
   if (job->moment.list == 0) return done(pin_is_gone());
   std::vector<PartitionProgress> progress;
   progress.reserve(pages.size());
@@ -218,7 +210,7 @@ void Lists::cut_at_one_revision(const JobPtr& job, const EngineView::Range& rang
       advanced({});
     };
     ScanRequest request{
-        group, for_peers(range), {.revision = revision}, {moment.list, PinRequest::Use::kAdvance}};
+        group, range, {.revision = revision}, {moment.list, PinRequest::Use::kAdvance}};
     const NodeNumber holder = elsewhere(moment.holders[index]);
     if (holder == raft::kNobody) return cuts_.advance(std::move(request), job->deadline, was_read);
     reads_.pinned_page(holder, std::move(request), job->deadline, was_read);
@@ -237,7 +229,7 @@ PageSource Lists::pinned_pages(const JobPtr& job, Micros timeout) {
   return [=, this, moment = job->moment](std::size_t index, raft::GroupId group,
                                          EngineView::Range range, Callback<PageReply> page) {
     const NodeNumber holder = elsewhere(moment.holders[index]);
-    reads_.pinned_page(holder, {group, for_peers(std::move(range)), fresh, {moment.list}},
+    reads_.pinned_page(holder, {group, std::move(range), fresh, {moment.list}},
                        holder == raft::kNobody ? job->deadline : timeout, std::move(page));
   };
 }
@@ -266,11 +258,6 @@ void Lists::resume_moment(const JobPtr& job) {
       return job->done(std::move(result));
     begin_moment(job);
   });
-}
-
-EngineView::Range Lists::for_peers(EngineView::Range range) const {
-  if (!range.delimiter.empty() && levels_.agreed() < kFoldersLevel) range.delimiter.clear();
-  return range;
 }
 
 void Lists::answer(Job& job, ScanResult result) {

@@ -15,7 +15,6 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/util/key_set.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/replica/read/reads.h"
 #include "kv/node/replica/read/scans.h"
@@ -30,11 +29,10 @@ class Lists {
   /// Reads a partition's page from the current state, or at the revision that the request names.
   using ReadPage = std::function<void(ScanRequest, Micros, Callback<PageReply>)>;
 
-  Lists(NodeRuntime& runtime, const Routes& routes, const FeatureLevels& levels, Reads& reads,
-        ListCuts& cuts, ReadPage read_page)
+  Lists(NodeRuntime& runtime, const Routes& routes, Reads& reads, ListCuts& cuts,
+        ReadPage read_page)
       : runtime_(runtime),
         routes_(routes),
-        levels_(levels),
         reads_(reads),
         cuts_(cuts),
         read_page_(std::move(read_page)) {}
@@ -43,7 +41,7 @@ class Lists {
 
   /// Says whether scan() must be given the user's `readable` keys, so that the readable parts of
   /// the range are all read from one snapshot.
-  [[nodiscard]] bool pins_parts(const ScanOptions& options, const KeySet& readable) const;
+  [[nodiscard]] static bool pins_parts(const ScanOptions& options, const KeySet& readable);
   /// Reads one page. With `readable` it pins the whole range, but reads only those keys.
   void scan(ScanOptions&& options, Micros deadline, Callback<ScanResult>&& done, Readable readable);
 
@@ -61,8 +59,6 @@ class Lists {
   void resume_moment(const JobPtr& job);
   [[nodiscard]] PageSource pinned_pages(const JobPtr& job, Micros timeout);
   void read_pins(const JobPtr& job, Micros timeout, Callback<ScanResult> done);
-  /// Drops the delimiter while a peer may not know it. scan_groups() then folds the pages.
-  [[nodiscard]] EngineView::Range for_peers(EngineView::Range range) const;
   void answer(Job& job, ScanResult result);
   void finish(const Job& job);
   /// Returns `holder`, or kNobody if `holder` is this node. Reads takes kNobody to mean this node.
@@ -70,7 +66,6 @@ class Lists {
 
   NodeRuntime& runtime_;
   const Routes& routes_;
-  const FeatureLevels& levels_;
   Reads& reads_;
   ListCuts& cuts_;
   const ReadPage read_page_;

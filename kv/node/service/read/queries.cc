@@ -108,8 +108,8 @@ std::shared_ptr<const PartitionsView> local_view(std::shared_ptr<const EngineVie
 }
 
 Queries::Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
-                 const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
-                 ClosedRevisions& closed_revisions, ListCuts& cuts)
+                 const ReplicaSet& replicas, Reads& reads, ClosedRevisions& closed_revisions,
+                 ListCuts& cuts)
     : ticker_(ticker),
       routes_(routes),
       storage_(storage),
@@ -117,7 +117,7 @@ Queries::Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, Nod
       reads_(reads),
       closed_revisions_(closed_revisions),
       cuts_(cuts),
-      lists_(runtime, routes, levels, reads, cuts, std::bind_front(&Queries::page, this)) {}
+      lists_(runtime, routes, reads, cuts, std::bind_front(&Queries::page, this)) {}
 
 template <class T>
 void Queries::read_past(raft::GroupId group, Revision revision, Micros deadline,

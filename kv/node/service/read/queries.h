@@ -7,7 +7,6 @@
 
 #include "cairn/kv/item.h"
 #include "kv/node/hosting/disk/node_storage.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/hosting/runtime/ticker.h"
@@ -26,8 +25,8 @@ namespace cairn::kv {
 class Queries {
  public:
   Queries(NodeRuntime& runtime, Ticker& ticker, const Routes& routes, NodeStorage& storage,
-          const ReplicaSet& replicas, const FeatureLevels& levels, Reads& reads,
-          ClosedRevisions& closed_revisions, ListCuts& cuts);
+          const ReplicaSet& replicas, Reads& reads, ClosedRevisions& closed_revisions,
+          ListCuts& cuts);
 
   void get(std::string&& key, const ReadOptions& options, Callback<ReadResult>&& done);
   void scan(ScanOptions&& options, Callback<ScanResult>&& done, Lists::Readable readable = {});

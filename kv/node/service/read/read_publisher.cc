@@ -51,7 +51,7 @@ ReadSource::Terms ReadPublisher::terms() const {
       needs_.runtime.options().awaits_access_control && needs_.policy.shared()->revision == 0;
   return {.serves_program = !needs_.gate.must_see_reads(Caller::Kind::kProgram),
           .serves_guests = !needs_.gate.must_see_reads(Caller::Kind::kGuest) && !awaits_policy,
-          .serves_lists = needs_.levels.agreed() >= kCoordinationLevel && !needs_.disk.low()};
+          .serves_lists = !needs_.disk.low()};
 }
 
 bool ReadPublisher::is_current(const ReadSource& source) const {

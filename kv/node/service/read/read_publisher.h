@@ -7,7 +7,6 @@
 #include "kv/node/access/policy_copy.h"
 #include "kv/node/hosting/disk/disk_guard.h"
 #include "kv/node/hosting/disk/node_storage.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/hosting/runtime/timings.h"
@@ -29,7 +28,6 @@ class ReadPublisher {
     const DiskGuard& disk;
     const NodeStorage& storage;
     const ReplicaSet& replicas;
-    const FeatureLevels& levels;
     const Gate& gate;
     PolicyCopy& policy;
     Pins& pins;

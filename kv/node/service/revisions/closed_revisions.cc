@@ -170,11 +170,7 @@ void ClosedRevisions::close_for_read(raft::GroupId group, Revision revision, Mic
   const std::shared_ptr<Engine> engine = needs_.data.shared_engine();
   const Revision applied = engine ? engine->revision(group) : 0;
   if (applied >= revision) return done(applied);
-  const Revision present = needs_.present();
-  if (revision <= present) return propose(group, revision, deadline, kCloseAttempts, done);
-  if (revision - present > kMinRevisionLeadMs << kRevisionCounterBits &&
-      !needs_.levels.allows_spanning())
-    return done(of_the_future());
+  if (revision <= needs_.present()) return propose(group, revision, deadline, kCloseAttempts, done);
   close_if_given(group, revision, deadline, std::move(done));
 }
 
@@ -186,8 +182,6 @@ void ClosedRevisions::close_if_given(raft::GroupId group, Revision revision, Mic
                                  done = std::move(done)](const Result<HistoryState>& all) {
     if (!all) return done(all.error());
     if (revision > all->revision) return done(of_the_future());
-    if (!needs_.levels.allows_spanning())
-      return propose(group, revision, deadline, kCloseAttempts, done);
     close(group, revision, deadline, [revision, done](const Result<void>& closed) {
       closed ? done(revision) : done(closed.error());
     });
@@ -202,9 +196,7 @@ void ClosedRevisions::propose(raft::GroupId group, Revision revision, Micros dea
                          done = std::move(done)](const Result<Answer>& answer) {
                           if (!answer) return done(as_read_error(answer.error()));
                           if (answer->revision >= revision) return done(answer->revision);
-                          if (attempts == 1 && needs_.levels.allows_spanning())
-                            return close_if_given(group, revision, deadline, done);
-                          if (attempts == 1) return done(of_the_future());
+                          if (attempts == 1) return close_if_given(group, revision, deadline, done);
                           propose(group, revision, deadline, attempts - 1, done);
                         });
 }

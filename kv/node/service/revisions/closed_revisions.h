@@ -16,7 +16,6 @@
 #include <vector>
 
 #include "kv/command/codec/history_command.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/member/lifecycle.h"
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/replica/read/reads.h"
@@ -29,9 +28,9 @@ namespace cairn::kv {
 struct PartitionProgress {
   Revision revision = 0;
   Revision last_change = 0;
-  FeatureLevel level = kSpanningLevel;
+  FeatureLevel level = kSpanningLevel;                 // Only peers of 0.8.0 and 0.9.0 read this.
   std::uint32_t epoch = PartitionMap::kFoundingEpoch;  // of its last handover
-  Revision last_removal = 0;  // at least 1; 0 from a peer of an earlier release
+  Revision last_removal = 0;                           // at least 1
 };
 
 /// Returns a revision that includes every change of these partitions, and that as many of them as
@@ -49,7 +48,6 @@ class ClosedRevisions {
     const Leaders& leaders;
     Reads& reads;
     Writes& writes;
-    const FeatureLevels& levels;
     std::function<Revision()> present;  // the newest revision by this node's clock
     std::function<void(Micros, Callback<HistoryState>)> read_history;  // of all partitions
     std::function<void(raft::GroupId, const HistoryCommand&, Micros, Callback<Answer>)>

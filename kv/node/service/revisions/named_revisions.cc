@@ -28,25 +28,14 @@ Error never_given(Revision revision, bool by_write) {
 
 }  // namespace
 
-NamedRevisions::NamedRevisions(NodeRuntime& runtime, const NodeDirectory& directory,
-                               FeatureLevels& levels, FindNewest find_newest)
+NamedRevisions::NamedRevisions(NodeRuntime& runtime, FindNewest find_newest)
     : runtime_(runtime),
-      directory_(directory),
-      levels_(levels),
       find_newest_(std::move(find_newest)),
       waiting_(
           runtime.waits(), WaitStage::kNamedRevision, kNamedWaiters, AtStall::kWaits,
           [](const Waiter&) { return no_leader(kNotConfirmed); }, [this] { recheck(); }) {}
 
-bool NamedRevisions::orders_writes() {
-  // A node without replicas knows the feature level from its stored identity.
-  orders_writes_ = orders_writes_ || levels_.agreed() >= kOrderedWritesLevel ||
-                   !directory_.identity().lacks_level(kOrderedWritesLevel);
-  return orders_writes_;
-}
-
 bool NamedRevisions::take(const Named& named) {
-  if (named.by_write && !orders_writes()) return false;
   ClusterClock& clock = runtime_.cluster_clock();
   if (named.revision <= clock.newest_revision()) return true;
   const std::uint64_t lead_ms = named.by_write ? kWriteLeadMs : kMinRevisionLeadMs;
@@ -58,8 +47,6 @@ bool NamedRevisions::take(const Named& named) {
 void NamedRevisions::await(const Intent& what, const Caller& who, Micros deadline,
                            Callback<void> done) {
   const Named named = named_by(what, who);
-  if (named.by_write && !orders_writes())
-    return done(Error(Errc::kUpgradePending, "min_revision on a write needs feature level 6"));
   if (const auto id = waiting_.add(deadline, {named, std::move(done)}))
     find_newest_(deadline, std::bind_front(&NamedRevisions::surveyed, this, id));
 }

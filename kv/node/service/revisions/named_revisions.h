@@ -9,15 +9,9 @@
 #include <functional>
 
 #include "kv/node/access/intent.h"
-#include "kv/node/hosting/disk/node_directory.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 
 namespace cairn::kv {
-
-/// The feature level from which a write may carry a min_revision. An older leader would ignore that
-/// field in a forwarded write.
-inline constexpr FeatureLevel kOrderedWritesLevel = kSixthLevel;
 
 /// Only the event loop uses this class.
 class NamedRevisions {
@@ -25,8 +19,7 @@ class NamedRevisions {
   /// Finds a revision that is at least as high as every revision that the cluster has given so far.
   using FindNewest = std::function<void(Micros deadline, Callback<Revision>)>;
 
-  NamedRevisions(NodeRuntime& runtime, const NodeDirectory& directory, FeatureLevels& levels,
-                 FindNewest find_newest);
+  NamedRevisions(NodeRuntime& runtime, FindNewest find_newest);
 
   /// Says whether the request's min_revision, if any, is acceptable without asking the partitions.
   [[nodiscard]] bool accepts(const Intent& what, const Caller& who) {
@@ -34,8 +27,6 @@ class NamedRevisions {
   }
   /// Calls `done` without an error once accepts() would return true.
   void await(const Intent& what, const Caller& who, Micros deadline, Callback<void> done);
-  /// Says whether the cluster is known to be at kOrderedWritesLevel.
-  [[nodiscard]] bool orders_writes();
 
  private:
   struct Named {
@@ -55,10 +46,7 @@ class NamedRevisions {
   void recheck();
 
   NodeRuntime& runtime_;
-  const NodeDirectory& directory_;
-  FeatureLevels& levels_;
   const FindNewest find_newest_;
-  bool orders_writes_ = false;
   Waiters<Waiter> waiting_;
 };
 

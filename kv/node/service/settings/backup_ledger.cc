@@ -48,8 +48,7 @@ void BackupLedger::replace(const BackupStatus& next, Callback<void> done) {
   successor.first_due_ms = first_due_ms();
   config_.replace_backup_status(
       successor, [this, next, done = std::move(done)](const Result<void>& stored) {
-        const bool unwritable = !stored && (stored.error().code == Errc::kUpgradePending ||
-                                            stored.error().code == Errc::kDiskFull);
+        const bool unwritable = !stored && stored.error().code == Errc::kDiskFull;
         if (!unwritable || !config_.leads()) return done(stored);
         unshared_ = next;
         done({});
@@ -124,8 +123,7 @@ BackupView BackupLedger::view() {
           .database_bytes = needs_.disk_monitor.database_bytes(),
           .works = life_.works(),
           .has_peers = !runtime_.options().peer.empty(),
-          .has_access_control = policy.enabled,
-          .names_histories = needs_.levels.agreed() >= kBackupHistoryLevel};
+          .has_access_control = policy.enabled};
 }
 
 void BackupLedger::replace_changes(ChangeBackupStatus next, Callback<void> done) {

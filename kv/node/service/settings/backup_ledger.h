@@ -2,9 +2,9 @@
 // thread. It gives the schedule the two replicated records, BackupStatus and ChangeBackupStatus,
 // queues the callers of `kvctl backup --now`, and reports the age and the lag of the backups.
 //
-// A node claims the next backup by a compare-and-swap of BackupStatus. Below feature level 5, and
-// while a disk is full, that record cannot be written, and there would be no backups at all. So the
-// leader of partition 0 may then claim one alone, and keeps the status in memory.
+// A node claims the next backup by a compare-and-swap of BackupStatus. While a disk is full, that
+// record cannot be written, and there would be no backups at all. So the leader of partition 0 may
+// then claim one alone, and keeps the status in memory.
 #pragma once
 
 #include <chrono>
@@ -36,7 +36,6 @@ class BackupLedger {
     const Membership& membership;
     PolicyCopy& policy;
     ConfigService& config;
-    const FeatureLevels& levels;
     NodeStorage& storage;
     const ReplicaSet& replicas;
     const Routes& routes;

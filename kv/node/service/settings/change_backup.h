@@ -24,9 +24,6 @@ struct BackupView {
   bool works = false;  // The node has neither failed nor stopped.
   bool has_peers = false;
   bool has_access_control = false;
-  /// The cluster has reached feature level 10 (kBackupHistoryLevel), from which change files and
-  /// the two statuses record which timeline they belong to.
-  bool names_histories = false;
 };
 
 /// The state of the continuous backup on this node, for its status and its metrics.

@@ -33,17 +33,6 @@ std::optional<Error> check_config_request(const ConfigRequest& asked) {
   return std::nullopt;
 }
 
-/// Returns the feature level that the request needs. Newer settings need a higher level, because an
-/// older node refuses every change while the settings hold a name that it does not know.
-FeatureLevel level_needed_by(const ConfigRequest& asked) {
-  if (std::ranges::count(asked.set, "backup_changes_every", &ConfigValue::name) != 0)
-    return kChangeBackupLevel;
-  const auto is_new = [](const ConfigValue& one) {
-    return one.name == "leader_node" || one.name == "leader_zone" || one.name == "replace_after";
-  };
-  return std::ranges::any_of(asked.set, is_new) ? kPlacementSettingsLevel : kClusterConfigLevel;
-}
-
 boost::system::result<ConfigState> read_config_table(const Engine& engine, raft::GroupId group,
                                                      bool with_earlier) {
   const auto records =
@@ -87,9 +76,6 @@ std::optional<std::string> config_value_in(const std::vector<ConfigValue>& value
 
 void ConfigService::answer(ConfigRequest asked, std::string author, Callback<ConfigState> done) {
   if (auto bad = check_config_request(asked)) return done(std::move(*bad));
-  Command of_its_level = config_command(ConfigVersion());
-  of_its_level.level = level_needed_by(asked);
-  if (auto refused = needs_.levels.admit(of_its_level, nullptr)) return done(std::move(*refused));
   const Micros deadline = needs_.runtime.now() + asked.timeout.or_else(kConfigTimeout);
   if (asked.action == ConfigAction::kHistory) return read(asked, deadline, std::move(done));
   if (asked.action == ConfigAction::kGet) {
@@ -159,8 +145,7 @@ void ConfigService::tick() {
   if (has_caught_up()) {
     const Revision revision = needs_.storage.engine().revision(group());
     if (std::exchange(read_at_, revision) == revision) return;
-  } else if (now < next_poll_ || needs_.reads.reads_here(group()) ||
-             !needs_.levels.allows_spanning()) {  // older peers could not decode the request
+  } else if (now < next_poll_ || needs_.reads.reads_here(group())) {
     return;
   }
   next_poll_ = now + kConfigPollEvery;

@@ -8,7 +8,6 @@
 #include <string>
 
 #include "cairn/kv/config.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/service/read/all_partition_reads.h"
 #include "kv/node/service/write/writes.h"
 
@@ -22,7 +21,6 @@ class ConfigService {
     const Routes& routes;
     NodeStorage& storage;
     const ReplicaSet& replicas;
-    FeatureLevels& levels;
     Reads& reads;
     AllPartitionReads& tables;
     Writes& writes;

@@ -142,7 +142,7 @@ void HistoryManager::propose_limits(Replica& leader) {
   const raft::GroupId group = leader.group();
   if (group == kMetadataGroup || !storage_.has_engine()) return;
   Duty& duty = duties_[group];
-  if (duty.limits_in == leader.core().term() || levels_.agreed() < kHoldingsLevel) return;
+  if (duty.limits_in == leader.core().term()) return;
   const HoldingsReport held = storage_.engine().holdings(group, false);
   const HoldingLimits wanted =
       wanted_holding_limits(runtime_.options().limits, held.limits, held.total);

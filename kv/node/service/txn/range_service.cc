@@ -31,9 +31,6 @@ template <class Asked>
 void RangeService::read_somewhere(Asked asked, const Freshness& fresh, Micros deadline,
                                   Callback<typename Asked::Reply> done) {
   if (auto refused = refuse_cluster()) return done(std::move(*refused));
-  if (levels_.reached() < kRangeTxnLevel)
-    if (auto refused = levels_.admit(range_txn_command({}), nullptr))
-      return done(std::move(*refused));
   const auto here = [this, deadline](Asked&& same, Callback<typename Asked::Reply> answer) {
     read_here(std::move(same), deadline, std::move(answer));
   };

@@ -7,7 +7,6 @@
 
 #include "cairn/kv/ranges.h"
 #include "kv/engine/txn/range_reader.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/read/reads.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/service/write/answer_memory.h"
@@ -17,9 +16,8 @@ namespace cairn::kv {
 
 class RangeService {
  public:
-  RangeService(const Routes& routes, FeatureLevels& levels, Reads& reads, Writes& writes,
-               AnswerMemory& memory)
-      : routes_(routes), levels_(levels), reads_(reads), writes_(writes), memory_(memory) {}
+  RangeService(const Routes& routes, Reads& reads, Writes& writes, AnswerMemory& memory)
+      : routes_(routes), reads_(reads), writes_(writes), memory_(memory) {}
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
   void answer(RangeTxn&& txn, AuthStamp auth_stamp, Micros deadline, Callback<RangeTxnResult> done);
@@ -38,7 +36,6 @@ class RangeService {
   [[nodiscard]] std::optional<CountedRange> counted_around(const RangeRead& asked) const;
 
   const Routes& routes_;
-  FeatureLevels& levels_;
   Reads& reads_;
   Writes& writes_;
   AnswerMemory& memory_;

@@ -38,12 +38,9 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
 void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp) {
   const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
-  // If the cluster is below the command's feature level, even a read goes through the log. That
-  // either raises the level, or reports which node prevents the upgrade.
-  const bool logged = writes || levels_.reached() < level_of(command);
   attach_auth_stamp(command, auth_stamp);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
-  if (logged) return through_log(group, std::move(command), deadline, std::move(done));
+  if (writes) return through_log(group, std::move(command), deadline, std::move(done));
   if (routes_.partitions() == 1)
     return read(group, std::move(command.txn), deadline,
                 [done = std::move(done)](Result<TxnResult> result) {

@@ -8,7 +8,6 @@
 #include "cairn/kv/request.h"
 #include "cairn/kv/txn.h"
 #include "kv/command/codec/command.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/read/reads.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/service/revisions/closed_revisions.h"
@@ -18,13 +17,9 @@ namespace cairn::kv {
 
 class Transactions {
  public:
-  Transactions(const Routes& routes, const FeatureLevels& levels, Reads& reads,
-               ClosedRevisions& closed_revisions, WriteRouter& router)
-      : routes_(routes),
-        levels_(levels),
-        reads_(reads),
-        closed_revisions_(closed_revisions),
-        router_(router) {}
+  Transactions(const Routes& routes, Reads& reads, ClosedRevisions& closed_revisions,
+               WriteRouter& router)
+      : routes_(routes), reads_(reads), closed_revisions_(closed_revisions), router_(router) {}
 
   /// Executes the transaction, and calls `done` with a TxnResult.
   void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
@@ -37,7 +32,6 @@ class Transactions {
   void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
 
   const Routes& routes_;
-  const FeatureLevels& levels_;
   Reads& reads_;
   ClosedRevisions& closed_revisions_;
   WriteRouter& router_;

@@ -21,12 +21,12 @@ bool drops_a_lifetime(const TxnBody& txn) {
 
 }  // namespace
 
-/// In two cases the transaction is sent again as it came. A group below kKeepTtlLevel cannot keep a
-/// lifetime. And `keep_ttl` is part of what an idempotency key compares, so a mismatch may be the
-/// retry of a request that was logged without it, which must get its first answer.
+/// `keep_ttl` is part of what an idempotency key compares, and nodes up to 0.9.0 log an add without
+/// it. So a mismatch may be the retry of such a request, which must get its first answer. The
+/// transaction is then sent again as it came.
 void WriteRouter::keep_lifetimes(raft::GroupId group, Command&& command, Micros deadline,
                                  Callback<Answer> done) {
-  if (!drops_a_lifetime(command.txn) || levels_.is_held_below(kKeepTtlLevel))
+  if (!drops_a_lifetime(command.txn))
     return reserve_answer(group, std::move(command), deadline, std::move(done));
   const auto as_given = std::make_shared<Command>(command);
   for (auto* const branch : {&command.txn.then, &command.txn.otherwise})
@@ -34,9 +34,7 @@ void WriteRouter::keep_lifetimes(raft::GroupId group, Command&& command, Micros 
   auto answered = [this, deadline, as_given, done = std::move(done)](Result<Answer> answer) {
     const std::optional<Errc> error = answer ? answer->error : answer.error().code;
     const bool is_refused = answer || answer.error().committed == Committed::kNo;
-    const bool lacks_level = error == Errc::kUpgradePending && level_of(*as_given) < kKeepTtlLevel;
-    if (!is_refused || !(lacks_level || error == Errc::kIdempotencyMismatch))
-      return done(std::move(answer));
+    if (!is_refused || error != Errc::kIdempotencyMismatch) return done(std::move(answer));
     const raft::GroupId owner = routes_.group_of(first_key_of(as_given->txn));
     reserve_answer(owner, std::move(*as_given), deadline, done);
   };

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "kv/command/codec/command.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/service/write/answer_memory.h"
 #include "kv/node/service/write/writes.h"
@@ -25,13 +24,8 @@ class WriteRouter {
     std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> after_prerequisites;
   };
 
-  WriteRouter(const Routes& routes, FeatureLevels& levels, Writes& writes, AnswerMemory& memory,
-              Detours detours)
-      : routes_(routes),
-        levels_(levels),
-        writes_(writes),
-        memory_(memory),
-        detours_(std::move(detours)) {}
+  WriteRouter(const Routes& routes, Writes& writes, AnswerMemory& memory, Detours detours)
+      : routes_(routes), writes_(writes), memory_(memory), detours_(std::move(detours)) {}
 
   /// Routes the command. `group` owns the command's first key, or is its explicit target.
   void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
@@ -55,7 +49,6 @@ class WriteRouter {
   }
 
   const Routes& routes_;
-  FeatureLevels& levels_;
   Writes& writes_;
   AnswerMemory& memory_;
   const Detours detours_;

@@ -111,13 +111,9 @@ TEST(Healing, AMetadataGroupThatShrinks_StillSurvivesAnyZone) {
   EXPECT_EQ(zones, (std::multiset<std::string>{"a", "b", "c"}));
 }
 
-TEST(Healing, WhenOffOrBelowItsLevel_ItSaysSo) {
+TEST(Healing, WhenOff_ItSaysSo) {
   Watched cluster(5, 10);
   cluster.down(5, 1h);
-  cluster.facts.level_reached = false;
-  EXPECT_FALSE(cluster.step());
-  EXPECT_EQ(cluster.of(5).reason, "the cluster has not reached feature level 6");
-  cluster.facts.level_reached = true;
   cluster.facts.replace_after = 0s;
   EXPECT_FALSE(cluster.step());
   EXPECT_EQ(cluster.of(5).state, kOff);
