@@ -37,7 +37,7 @@ struct BackupHeader {
   std::uint64_t moment = 0;   // the revision at which all partitions were read; 0: each at its own
   std::uint64_t wall_ms = 0;  // when it was begun, Unix time
   std::uint64_t id = 0;       // random: names this backup
-  FeatureLevel level = kFirstLevel;  // what its records need, and the version of the backup
+  FeatureLevel level = kFirstLevel;  // the version of the backup
   friend bool operator==(const BackupHeader&, const BackupHeader&) = default;
 };
 

@@ -271,10 +271,6 @@ class EngineImpl final : public Engine {
     return cut;
   }
 
-  boost::system::result<FeatureLevel> backup_level(raft::GroupId group) const override {
-    return level(group);
-  }
-
   boost::system::result<std::unique_ptr<SnapshotSink>> install(
       raft::GroupId group, const raft::SnapshotMeta& meta) override {
     if (database_->failed()) return EngineError::kFailed;

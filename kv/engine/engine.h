@@ -423,7 +423,7 @@ class Engine {
 
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSource>> snapshot(
       raft::GroupId group) const = 0;
-  /// Returns a snapshot at the lowest level that the group's records need, and that level.
+  /// Returns a snapshot for a backup (snapshot/backup_source.h).
   /// With `cut` it is of the state there, and fails with kSuperseded if a snapshot has skipped
   /// that.
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSource>> backup(
@@ -432,8 +432,6 @@ class Engine {
   /// holds disk space, and must be gone before the engine. Apply.
   [[nodiscard]] virtual std::shared_ptr<CutPoint> cut_at(raft::GroupId group,
                                                          Revision revision) = 0;
-  [[nodiscard]] virtual boost::system::result<FeatureLevel> backup_level(
-      raft::GroupId group) const = 0;
   /// A later call for the same group supersedes an unfinished one. Apply.
   [[nodiscard]] virtual boost::system::result<std::unique_ptr<SnapshotSink>> install(
       raft::GroupId group, const raft::SnapshotMeta& meta) = 0;

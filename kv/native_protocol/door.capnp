@@ -4,8 +4,7 @@
 #
 # Fields may be added at the end of a struct; an arm or an enumerator only with a higher protocol
 # version, since a reader refuses what it does not know. Nothing is ever renumbered. An older node
-# skips a field that it does not know, so a client never sends it a request that needs one
-# (protocol_needed() in messages.h).
+# skips a field that it does not know, so a client never sends it a request that needs one.
 @0xb7d4c1f05a9e6123;
 
 using Cxx = import "/capnp/c++.capnp";

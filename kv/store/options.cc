@@ -10,9 +10,9 @@
 
 #include "cairn/kv/option_ranges.h"
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/command/codec/feature_level.h"
 #include "kv/command/requests/open_ports.h"
 #include "kv/command/types/option_table.h"
-#include "kv/node/hosting/peers/feature_levels.h"
 #include "net/address.h"
 #include "net/ip_network.h"
 #include "net/wire/wire.h"

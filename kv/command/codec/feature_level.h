@@ -1,6 +1,6 @@
 // A feature level is a version of the log entries' format and effects. A group begins at level 1
-// and rises by a log entry once every member supports a higher level
-// (kv/node/hosting/peers/feature_levels.h). What a released level means never changes.
+// and rises by a log entry (kv/node/hosting/peers/feature_levels.h). What a released level means
+// never changes.
 #pragma once
 
 #include <cstdint>
@@ -38,8 +38,6 @@ inline constexpr FeatureLevel kRangeTxnLevel = kFifthLevel;
 inline constexpr FeatureLevel kLeaseBranchesLevel = kFifthLevel;
 /// A client may choose a lease's id.
 inline constexpr FeatureLevel kChosenLeaseIdLevel = kFifthLevel;
-/// Leases and locks can be listed.
-inline constexpr FeatureLevel kHolderListsLevel = kFifthLevel;
 /// An item records its ttl.
 inline constexpr FeatureLevel kItemTtlLevel = kFifthLevel;
 /// A partition records which fencing tokens it has forgotten.
@@ -60,12 +58,6 @@ inline constexpr FeatureLevel kClusterConfigLevel = kFifthLevel;
 inline constexpr FeatureLevel kReshardingLevel = kFifthLevel;
 /// The cluster's record names the zone of each node.
 inline constexpr FeatureLevel kZonesLevel = kFifthLevel;
-/// Admin messages between peers have the tagged form.
-inline constexpr FeatureLevel kTaggedAdminLevel = kFifthLevel;
-/// The cluster's settings include `leader_node`, `leader_zone` and `replace_after`.
-inline constexpr FeatureLevel kPlacementSettingsLevel = kSixthLevel;
-/// A log may be synced in the background.
-inline constexpr FeatureLevel kBackgroundSyncLevel = kSixthLevel;
 /// A prefix delete and a transaction's list may have a `start` and an `end`.
 inline constexpr FeatureLevel kPrefixBoundsLevel = kSeventhLevel;
 /// A transaction may carry a result, which is stored under its idempotency key.
@@ -76,11 +68,11 @@ inline constexpr FeatureLevel kValueFilesLevel = kSeventhLevel;
 inline constexpr FeatureLevel kKeepTtlLevel = kEighthLevel;
 /// A lease may last longer than 30 days.
 inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
-/// A peer's scan may have a delimiter.
-inline constexpr FeatureLevel kFoldersLevel = kNinthLevel;
 /// A put may keep the expiry of its key.
 inline constexpr FeatureLevel kPutKeepsTtlLevel = kEleventhLevel;
 
+/// The lowest level that a peer must offer, and at which a group serves.
+inline constexpr FeatureLevel kOldestPeerLevel = kTenthLevel;
 /// The highest level that this build can apply.
 inline constexpr FeatureLevel kNewestLevel = kEleventhLevel;
 

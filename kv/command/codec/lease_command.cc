@@ -121,11 +121,6 @@ bool has_long_lease(const LeaseCommand& command) {
          std::ranges::any_of(command.renewals, is_long_lease_ttl, &Renewal::life_ms);
 }
 
-bool reports_long_lease(const Answer& answer) {
-  const std::optional<LeaseReport> report = decode_report(answer.record);
-  return report && std::ranges::any_of(report->leases, is_long_lease_ttl, &LeaseStatus::ttl_ms);
-}
-
 Command lease_table_command(const LeaseCommand& command) {
   Command carrier;
   carrier.kind = CommandKind::kTable;

@@ -167,8 +167,6 @@ struct LeaseReport {
 
 /// Says whether the command needs kLongLeasesLevel.
 [[nodiscard]] bool has_long_lease(const LeaseCommand& command);
-/// Says whether the answer is a report that needs kLongLeasesLevel.
-[[nodiscard]] bool reports_long_lease(const Answer& answer);
 
 /// Returns the command that carries `command` through the log.
 [[nodiscard]] Command lease_table_command(const LeaseCommand& command);

@@ -14,9 +14,6 @@ namespace cairn::kv {
 /// The id of the handover table in a command of kind kTable.
 inline constexpr std::uint8_t kHandoverTable = 26;
 
-/// Releases up to 0.3.0 recognise the refusal by this sentence, so it must stay.
-inline constexpr std::string_view kMovedDetail = "keys are moving to another partition: try again";
-
 [[nodiscard]] inline Answer moved_answer() {
   Answer answer;
   answer.error = Errc::kNoLeader;
@@ -25,7 +22,7 @@ inline constexpr std::string_view kMovedDetail = "keys are moving to another par
 }
 
 [[nodiscard]] inline Error keys_moved() {
-  Error error(Errc::kNoLeader, std::string(kMovedDetail));
+  Error error(Errc::kNoLeader, "keys are moving to another partition: try again");
   error.retry_after_ms = 20;
   error.reason = ErrorReason::kKeysMoved;
   return error;

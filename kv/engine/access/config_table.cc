@@ -81,11 +81,7 @@ TableType config_table() {
           .counted = false,
           .make = make_table<ConfigTable>,
           .accepts = accepts_config,
-          .hash = hash_whole_record,
-          // The backup status can be left out: a restored cluster has no backup yet.
-          .dispensable = [](const TableRecord& record) {
-            return record.key == kBackupStatusKey || record.key == kChangeBackupKey;
-          }};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

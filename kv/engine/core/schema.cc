@@ -43,11 +43,6 @@ bool Schema::accepts(FeatureLevel level, std::string_view key, std::string_view 
   return (!later || type->later_since <= level) && type->accepts(record);
 }
 
-bool Schema::has_table_for(FeatureLevel level, std::string_view key) const {
-  const TableType* const type = owner(table_record(key, {}).space);
-  return type != nullptr && type->since <= level;
-}
-
 void Schema::hash(std::string_view key, std::string_view value, StateHash& hash) const {
   if (key.empty()) return;
   const TableRecord record = table_record(key, value);

@@ -21,8 +21,6 @@ class Schema {
   /// Says whether a group at `level` may hold this record.
   [[nodiscard]] bool accepts(FeatureLevel level, std::string_view key,
                              std::string_view value) const;
-  /// Says whether a group at `level` has the table that this key belongs to.
-  [[nodiscard]] bool has_table_for(FeatureLevel level, std::string_view key) const;
   /// Adds the record to a hash, even if no table owns the record.
   void hash(std::string_view key, std::string_view value, StateHash& hash) const;
   /// Adds the record to its table's count, if the table counts such records.

@@ -151,9 +151,6 @@ struct TableType {
   /// record that was removed is shown with an empty value. All other records stay with the giver.
   std::vector<Space> copied{};
   bool (*copies)(const TableRecord& record, const HashedKeys& moving) = nullptr;
-  /// Says whether a backup may leave the record out, so that the backup's level can be below
-  /// `since`. If this is null, no record may be left out.
-  bool (*dispensable)(const TableRecord& record) = nullptr;
   /// Records of the first space whose keys begin with `later_keys` need the level `later_since`.
   std::string_view later_keys{};
   FeatureLevel later_since = kFirstLevel;

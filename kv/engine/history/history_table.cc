@@ -477,11 +477,6 @@ void hash_history(const TableRecord& record, StateHash& hash) {
   if (reader.damaged()) hash_whole_record(record, hash);
 }
 
-bool says_history_is_off(const TableRecord& record) {
-  const auto head = is_history_head(record) ? decode_history_head(record.value) : std::nullopt;
-  return head && !head->on();
-}
-
 }  // namespace
 
 TableType history_table() {
@@ -492,7 +487,6 @@ TableType history_table() {
           .make = make_table<HistoryTable>,
           .accepts = accepts_history,
           .hash = hash_history,
-          .dispensable = says_history_is_off,
           .later_keys = kBlockKeyPrefix,
           .later_since = kHistoryBlocksLevel};
 }

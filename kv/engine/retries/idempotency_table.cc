@@ -4,8 +4,6 @@
 //
 // Several groups may have used one key for different requests. A handover keeps all their records
 // in a chain, in which each further record's key is a hash of the key of the record before.
-#include "kv/engine/retries/idempotency_table.h"
-
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -422,12 +420,6 @@ void retime_idempotency(Space space, std::string& key, std::string& value, std::
 }
 
 }  // namespace
-
-std::optional<std::string> answer_in_idempotency_record(std::string_view record) {
-  std::optional<IdempotencyRecord> decoded = decode_idempotency(record);
-  if (!decoded) return std::nullopt;
-  return std::move(decoded->answer);
-}
 
 TableType idempotency_table() {
   return {.first_space = Space::kIdempotency,

@@ -331,9 +331,7 @@ TableType commit_table() {
           .counted = false,
           .make = make_table<CommitTable>,
           .accepts = accepts_commit_record,
-          .hash = hash_whole_record,
-          // A backup may omit attempts: their coordinators never reach a restored cluster.
-          .dispensable = [](const TableRecord& record) { return record.space == Space::kAttempt; }};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

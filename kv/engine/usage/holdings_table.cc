@@ -103,16 +103,6 @@ bool accepts_holdings(const TableRecord& record) {
              : decode_holding_account(record.key, record.value).has_value();
 }
 
-/// Says whether a backup may leave the record out. Most may go, since a restored group counts again
-/// when its level rises. But a lock that names its user needs level 5, so accounts with locks stay,
-/// and so does the head until the accounts cover all records.
-bool is_dispensable_holding(const TableRecord& record) {
-  if (record.key == kHoldingsHeadKey)
-    return decode_holdings_head(record.value).value_or(HoldingsHead()).uncounted.empty();
-  const Holding account = decode_holding_account(record.key, record.value).value_or(Holding());
-  return account.principal == 0 || account.amounts[kHeldLockBytes] == 0;
-}
-
 }  // namespace
 
 TableType holdings_table() {
@@ -122,8 +112,7 @@ TableType holdings_table() {
           .counted = false,
           .make = make_table<HoldingsTable>,
           .accepts = accepts_holdings,
-          .hash = hash_whole_record,
-          .dispensable = is_dispensable_holding};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

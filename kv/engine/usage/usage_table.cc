@@ -273,9 +273,7 @@ TableType usage_table() {
           .counted = false,
           .make = make_table<UsageTable>,
           .accepts = accepts_usage,
-          .hash = hash_whole_record,
-          // A backup may omit the counters: a restored group recounts when its feature level rises.
-          .dispensable = [](const TableRecord&) { return true; }};
+          .hash = hash_whole_record};
 }
 
 }  // namespace cairn::kv

@@ -35,9 +35,9 @@ Command raise_to(FeatureLevel level) {
 boost::system::result<void> record_ownership(Engine& engine, EngineGroup& group,
                                              const PartitionMap& map) {
   if (engine.ownership(group.group)) return {};
-  // A backup has each partition at the lowest feature level that its records need, which may be too
-  // low for handover commands. The Ownership is written by such a command, a kCancel that moves no
-  // keys. So raise the level first.
+  // An older backup has each partition at the lowest feature level that its records need, which may
+  // be too low for handover commands. The Ownership is written by such a command, a kCancel that
+  // moves no keys. So raise the level first.
   if (auto done = apply_next(engine, group, raise_to(kReshardingLevel)); !done) return done;
   return apply_next(
       engine, group,

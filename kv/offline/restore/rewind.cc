@@ -382,8 +382,8 @@ Result<void> fold_changes(const Rewind& job, FoldedChanges& changes) {
 
 EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group,
                                 const FoldedChanges* changes) {
-  // A backup has each group at the lowest feature level that its own records need. A later change
-  // may have a ttl, which needs kItemTtlLevel, so raise the group to that.
+  // An older backup has each group at the lowest feature level that its own records need. A later
+  // change may have a ttl, which needs kItemTtlLevel, so raise the group to that.
   if (changes != nullptr)
     if (auto raised = raise_restored_group(job.engine, group, kItemTtlLevel); !raised)
       return raised;

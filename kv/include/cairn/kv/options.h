@@ -166,7 +166,7 @@ struct Options {
   /// The highest feature level that this node offers; 0 means the newest that this version knows. A
   /// cluster moves to a level once all members offer it, and from then on older versions can
   /// neither join it nor open its data. Name the present level to keep the way back open after an
-  /// upgrade.
+  /// upgrade. Levels below 10 are refused.
   std::uint32_t feature_level = 0;
 
   /// How far back the past can be read, and the most bytes of it in a partition. A window of 0

@@ -114,7 +114,7 @@ struct TxnOp {
   /// many). A transaction that writes must give a limit (kBadRequest).
   [[nodiscard]] static TxnOp list(StringArg prefix, ListLimit limit = {}, KeyBounds bounds = {});
   /// Adds to a decimal 64-bit number; an absent key counts as 0. It can fail the transaction with
-  /// kNotANumber or kOutOfRange. From feature level 8 on, the key keeps its ttl or lease.
+  /// kNotANumber or kOutOfRange. The key keeps its ttl or lease.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
   /// Adds to a number, and makes the key expire `ttl` from now.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl);

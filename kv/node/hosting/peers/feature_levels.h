@@ -33,9 +33,6 @@
 
 namespace cairn::kv {
 
-/// The lowest level that a peer must offer, and at which a group serves.
-inline constexpr FeatureLevel kOldestPeerLevel = kTenthLevel;
-
 /// Only the event loop uses this class.
 class FeatureLevels {
  public:

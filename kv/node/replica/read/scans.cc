@@ -351,8 +351,7 @@ void fill_page(const PartitionMap& map, const std::shared_ptr<PageJob>& job,
   visit_groups(map, job, std::move(read_on), done);
 }
 
-/// Folds one group's page on the node that was asked, because below kFoldersLevel the group answers
-/// with an ordinary page. A page that is folded already costs no further read.
+/// Extends one group's folded page, on the node that was asked, until it is full.
 struct GroupFold {
   /// After this many further reads, or a failed one, the page stays short.
   static constexpr int kReadsMax = 64;

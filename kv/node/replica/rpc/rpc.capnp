@@ -43,7 +43,7 @@ struct ScanRequest {
   pinUse @14 :UInt8;
   byTime @15 :Bool;
   delimiter @16 :Data;
-  # From feature level 9 on. The answer is then a folded page (folders.h).
+  # The answer is then a folded page (folders.h).
   prefixBytes @17 :UInt32;
 }
 
@@ -73,7 +73,7 @@ struct Failure {
   leader @5 :UInt64;
   # Who leads, as far as the answering node knows; 0: unknown.
   reason @6 :UInt8;
-  # One more than the ErrorReason; 0 if the node does not say, as those up to 0.3.0.
+  # One more than the ErrorReason.
 }
 
 struct Lap {
