@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "kv/command/codec/lease_command.h"
 #include "kv/command/codec/lease_id.h"
 #include "kv/engine/leases/lease_reader.h"
 #include "tests/kv/leases/stories.h"
