@@ -1,12 +1,10 @@
 # The state machine of all groups of a node, on LevelDB. xxHash is not seen outside.
 cairn_library(kv_engine
-  storage/leveldb/block_cache.cc
   storage/leveldb/compression.cc
   storage/common/crc32c.cc
   storage/cursor.cc
   storage/database.cc
   storage/database_compaction.cc
-  storage/leveldb/table_listing.cc
   storage/database_values.cc
   storage/garbage/dead_ranges.cc
   storage/leveldb/deletion_guard.cc
@@ -25,15 +23,18 @@ cairn_library(kv_engine
   storage/leveldb/manifest.cc
   storage/buffer/memtable.cc
   storage/leveldb/merge_backlog.cc
-  storage/leveldb/read_ahead.cc
   storage/buffer/record_cache.cc
   storage/leveldb/reopenable_db.cc
-  storage/pages/page_cache.cc
-  storage/pages/paged_cursor.cc
+  storage/tables/clock_cache.cc
+  storage/tables/key_index.cc
+  storage/tables/open_table.cc
+  storage/tables/run_walk.cc
+  storage/tables/table_block.cc
+  storage/tables/table_set.cc
   storage/run_finder.cc
   storage/leveldb/split_keys.cc
   storage/leveldb/table_check.cc
-  storage/garbage/table_cursor.cc
+  storage/values/stored_records.cc
   storage/values/table_survey.cc
   storage/common/types.cc
   storage/values/value_files.cc

@@ -34,7 +34,7 @@ class Applier {
         gaps_(gaps),
         counters_(counters),
         level_max_(options.feature_level),
-        items_(database, table, priors, changes_, counters, 2 * options.write_buffer_bytes) {}
+        items_(database, table, priors, changes_, counters, options.history_cache_bytes) {}
 
   /// kUnknownCommand: nothing was applied. Throws BrokenInvariant for entries that are not the next
   /// ones of their group.

@@ -367,7 +367,8 @@ class EngineImpl final : public Engine {
     out.metadata_table_bytes = table_.bytes();
     out.recent_records_bytes = applier_.recent_records_bytes();
     out.block_cache_bytes = database_->cached_bytes();
-    out.page_hits = database_->page_hits();
+    out.open_table_bytes = database_->open_table_bytes();
+    out.scan_cache_hits = database_->garbage().cached_blocks_read();
     out.flushes_in_parts = database_->flusher().flushes_in_parts();
     out.record_cache_bytes = database_->cached_record_bytes();
     out.flushes = database_->flusher().flushes();

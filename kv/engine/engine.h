@@ -294,7 +294,8 @@ struct EngineMetrics {
   std::uint64_t buffered_bytes = 0;  // of memory, in what fills until the next flush
   std::uint64_t unflushed_bytes = 0, metadata_table_bytes = 0, metadata_table_misses = 0;
   std::uint64_t block_cache_bytes = 0;  // blocks of tables that are kept in memory
-  std::uint64_t page_hits = 0, flushes_in_parts = 0;
+  std::uint64_t open_table_bytes = 0;   // their indexes and filters
+  std::uint64_t scan_cache_hits = 0, flushes_in_parts = 0;
   std::uint64_t record_cache_bytes = 0;
   std::uint64_t deletes = 0;  // items, since it was opened
   std::uint64_t sessions = 0, idempotency_records = 0, level0_files = 0;

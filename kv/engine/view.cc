@@ -1,6 +1,7 @@
 #include "kv/engine/view.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <utility>
 
 #include "kv/command/codec/lease_id.h"
@@ -54,9 +55,9 @@ void expect_more_like(std::size_t item_bytes, const Range& range, Page& page) {
 }
 
 /// Notes a record in the page, and sets its last key only in a count. Returns the record's bytes,
-/// or nullopt if it is damaged.
+/// or nullopt if it is damaged. `from` is the cursor that has the record, or null.
 std::optional<std::size_t> visit(std::string_view key, std::string_view record, const Range& range,
-                                 Page& page) {
+                                 Page& page, const Cursor* from) {
   ++page.count;
   if (range.count_only) {
     page.last_key.assign(key);
@@ -65,7 +66,9 @@ std::optional<std::size_t> visit(std::string_view key, std::string_view record, 
   const std::optional<ItemMeta> meta = parse_stored_item(record);
   if (!meta) return std::nullopt;
   const std::string_view value = record.substr(0, range.keys_only ? 0 : meta->value_size);
-  if (!range.keys_only && hash128(value) != meta->value_hash) return std::nullopt;
+  const auto is_sound = [&] { return hash128(value) == meta->value_hash; };
+  if (!range.keys_only && !(from != nullptr ? from->check_once(is_sound) : is_sound()))
+    return std::nullopt;
   if (page.items.empty()) expect_more_like(key.size() + value.size(), range, page);
   page.items.add(
       {key, value, meta->create_revision, meta->mod_revision, meta->version, meta->lease});
@@ -84,8 +87,11 @@ bool hides_expired(const Groups& groups) {
 EngineResult<std::optional<Item>> read_item_at(const Database& database, const Moment& moment,
                                                raft::GroupId group, std::uint64_t generation,
                                                std::string_view key) {
-  std::string full_key = space_prefix(group, generation, Space::kCurrent);
-  full_key.append(key);
+  boost::container::small_vector<char, 256> bytes(kSpacePrefixBytes + key.size(),
+                                                  boost::container::default_init);
+  store_space_prefix(group, generation, Space::kCurrent, bytes.data());
+  key.copy(bytes.data() + kSpacePrefixBytes, key.size());
+  const std::string_view full_key(bytes.data(), bytes.size());
   std::string record;
   const EngineResult<bool> found =
       moment ? database.get(full_key, &record, moment) : database.get_cached(full_key, &record);
@@ -302,7 +308,7 @@ EngineResult<Page> SnapshotView::scan_past(raft::GroupId group, const GroupRecor
     }
     const EngineResult<std::string_view> item = cursor.record();
     if (!item) return item.error();
-    const std::optional<std::size_t> visited = visit(cursor.key(), *item, range, page);
+    const std::optional<std::size_t> visited = visit(cursor.key(), *item, range, page, nullptr);
     if (!visited) return database_.corrupt();
     page.last_key = cursor.key();
     bytes += *visited;
@@ -359,8 +365,7 @@ std::unique_ptr<ItemCursor> SnapshotView::cursor(raft::GroupId group, const Rang
 
 ParkedCursor SnapshotView::cursor_for(const std::string& prefix, const Range& range,
                                       const Moment& frozen) const {
-  // One step over a cold cache should not push everybody else's blocks out.
-  const bool fills_cache = !range.count_only && database_.next_scan_fills_cache();
+  const bool fills_cache = !range.count_only;
   ParkedCursor parked = lasting_ ? lasting_->take_parked() : ParkedCursor();
   if (parked.cursor && !range.reverse && parked.fills_cache == fills_cache &&
       parked.from.starts_with(prefix) &&
@@ -372,7 +377,6 @@ ParkedCursor SnapshotView::cursor_for(const std::string& prefix, const Range& ra
   parked.cursor =
       std::make_shared<Cursor>(database_, prefix, frozen, fills_cache, Cursor::Begin::kNowhere);
   parked.cursor->leave_values_in_files();
-  if (!range.reverse) parked.cursor->use_pages();
   go_to_first(*parked.cursor, range);
   return parked;
 }
@@ -414,7 +418,8 @@ EngineResult<Page> SnapshotView::scan_present(raft::GroupId group, const GroupRe
       break;
     }
     if (!range.count_only && !range.keys_only && !cursor.load_value()) break;
-    const std::optional<std::size_t> visited = visit(cursor.key(), cursor.value(), range, page);
+    const std::optional<std::size_t> visited =
+        visit(cursor.key(), cursor.value(), range, page, &cursor);
     if (!visited) return database_.corrupt();
     bytes += *visited;
   }

@@ -1,4 +1,4 @@
-// A frozen moment of all groups. Everything it says comes from one LevelDB snapshot, the groups'
+// A frozen moment of all groups. Everything it says comes from one Moment, the groups'
 // heads included, so applied index and content agree without any lock.
 #pragma once
 

@@ -89,8 +89,8 @@ class Iterator::Impl {
       return;
     }
     bounds_ = *range;
-    lanes_.resize(view_->partitions());
-    bounds_.bytes_max = std::clamp(kBytesOfAllPages / lanes_.size(), kPageBytesMin, kPageBytesMax);
+    bounds_.bytes_max =
+        std::clamp(kBytesOfAllPages / view_->partitions(), kPageBytesMin, kPageBytesMax);
   }
 
   /// Returns this iterator, which stands at the first item unless it has been moved. A new iterator
@@ -188,6 +188,7 @@ class Iterator::Impl {
     leave_item();
     reverse_ = rest.reverse;
     if (!status_ || KeyRange{rest.start, rest.end}.empty()) return;
+    lanes_.resize(view_->partitions());
     for (Lane& lane : lanes_) {
       lane.rest = rest;
       lane.rest.limit = kPageItemsFirst;

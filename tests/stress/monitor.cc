@@ -112,9 +112,13 @@ class NodeMonitor {
 
   void check_memory() {
     const std::uint64_t memory = life_.options.memory_bytes;
-    for (const std::string cache :
-         {"metadata_table", "block_cache", "record_cache", "history_cache"})
-      limit("the size of the " + cache, metrics_["part=\"" + cache + '"'], memory / 4 + 2 * kMiB);
+    const auto bytes_of = [this](const std::string& part) {
+      return metrics_["part=\"" + part + '"'];
+    };
+    for (const std::string cache : {"metadata_table", "record_cache", "history_cache"})
+      limit("the size of the " + cache, bytes_of(cache), memory / 4 + 2 * kMiB);
+    limit("the size of the tables' blocks and indexes",
+          bytes_of("block_cache") + bytes_of("table_indexes"), memory / 16 * 5 + 2 * kMiB);
     // The nodes share the heap with the writers. Each of those has a model, may restore a backup,
     // and has three snapshots that keep two write buffers each.
     const struct mallinfo2 heap = ::mallinfo2();

@@ -30,7 +30,7 @@ constexpr auto kRarePaths = std::to_array<RarePath>({
     {"disk full", "cairn_disk_full"},
     {"data set aside", "cairn_quarantines"},
     {"flush in parts", "cairn_engine_flushes_in_parts_total"},
-    {"scan of cached pages", "cairn_engine_scan_page_hits_total"},
+    {"scan of cached blocks", "cairn_engine_scan_page_hits_total"},
     {"log archived"},
     {"manifest compacted"},
     {"link cut"},

@@ -274,7 +274,7 @@ stress_bugs() {
     stress_finds scrub-count-stalls --seed 12 --seconds 1 &&
     stress_finds lagging-member-keeps-reads --seed 14 --seconds 1 &&
     stress_finds flush-part-not-held --seed 6 --seconds 1 &&
-    stress_finds page-outlives-flush --seed 6 --seconds 1
+    stress_finds snapshot-sees-later-flush --seed 6 --seconds 1
 }
 # stress_finds BUG [FLAG...]: with that bug planted, kvstress must report a fault within ten minutes.
 stress_finds() {

@@ -5,13 +5,15 @@
 // pages, which also report errors.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <memory>
 #include <string>
-#include <string_view>
+#include <utility>
 
 #include "kv/command/util/range.h"
 #include "kv/engine/core/packed_items.h"
+#include "kv/engine/storage/tables/table_block.h"
 #include "wal/process.h"
 
 namespace cairn::kv {
@@ -19,7 +21,6 @@ namespace cairn::kv {
 class Cursor;
 class Database;
 class LastingMoment;
-struct FrozenDatabase;
 struct HeldCursor;
 
 /// It is for one thread at a time, and may outlive its snapshot and the database.
@@ -37,28 +38,24 @@ class ItemCursor {
 
   enum class Step { kItem, kEnd, kGivenUp };
   /// Goes to the next item, at first to the range's first one. It changes `item` only with kItem,
-  /// and must not be called after another result. The item is a copy, because a flush or the end of
-  /// the store may free the database's cursor at any time. It lasts until the next kItem.
+  /// and must not be called after another result. The item lasts until the next kItem, although a
+  /// flush or the end of the store may free the database's cursor at any time.
   [[nodiscard]] Step next(PackedItems::View& item);
 
  private:
-  ItemCursor(const Database& database, std::string prefix, std::string end, bool keys_only);
-  [[nodiscard]] std::shared_ptr<Cursor> seek(const std::shared_ptr<const FrozenDatabase>& moment,
-                                             std::string_view from) const;
-  [[nodiscard]] Step step(std::shared_ptr<Cursor>& held, PackedItems::View& item);
-  void advance(std::shared_ptr<Cursor>& cursor);
-  [[nodiscard]] bool copy_item(std::string_view key, std::string_view record,
-                               PackedItems::View& item);
+  ItemCursor(std::string end, bool keys_only) : end_(std::move(end)), keys_only_(keys_only) {}
+  [[nodiscard]] Step step(Cursor& cursor, PackedItems::View& item);
+  [[nodiscard]] bool show_item(const Cursor& cursor, PackedItems::View& item);
 
   const wal::MadeHere made_here_;
-  const Database& database_;  // It lives while `held_` has a cursor.
-  const std::string prefix_, end_;
+  const std::string end_;
   const bool keys_only_;
-  bool fills_cache_;
   std::shared_ptr<HeldCursor> held_;
   bool has_begun_ = false;
-  std::size_t bytes_since_choice_ = 0;  // of `fills_cache_`
-  std::string bytes_;                   // begins with the item's key and its value
+  /// An item from a table points into one of these blocks. Items come from several tables in turn,
+  /// so each has a place, and a block's references are counted only once.
+  std::array<BlockPtr, 8> blocks_;
+  std::string copied_;  // Any other item is a copy, so that no write buffer stays for its sake.
 };
 
 }  // namespace cairn::kv

@@ -1,6 +1,7 @@
 #include "kv/engine/core/keyspace.h"
 
 #include <algorithm>
+#include <boost/endian/conversion.hpp>
 #include "kv/command/codec/lifetime_word.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/util/bytes.h"
@@ -113,9 +114,17 @@ std::string generation_prefix(raft::GroupId group, std::uint64_t generation) {
   return key;
 }
 
+void store_space_prefix(raft::GroupId group, std::uint64_t generation, Space space, char* out) {
+  out[0] = kGroupArea;
+  boost::endian::store_big_u32(reinterpret_cast<unsigned char*>(out + 1), group);
+  boost::endian::store_big_u64(reinterpret_cast<unsigned char*>(out + 1 + sizeof group),
+                               generation);
+  out[kGenerationPrefixBytes] = static_cast<char>(space);
+}
+
 std::string space_prefix(raft::GroupId group, std::uint64_t generation, Space space) {
-  std::string key = generation_prefix(group, generation);
-  key.push_back(static_cast<char>(space));
+  std::string key(kSpacePrefixBytes, '\0');
+  store_space_prefix(group, generation, space, key.data());
   return key;
 }
 

@@ -64,6 +64,9 @@ struct Garbage {
 [[nodiscard]] std::string generation_prefix(raft::GroupId group, std::uint64_t generation);
 /// generation_prefix and the space.
 [[nodiscard]] std::string space_prefix(raft::GroupId group, std::uint64_t generation, Space space);
+/// Writes the same bytes to `out`, without an allocation.
+inline constexpr std::size_t kSpacePrefixBytes = kGenerationPrefixBytes + 1;
+void store_space_prefix(raft::GroupId group, std::uint64_t generation, Space space, char* out);
 
 // --- values
 // ---------------------------------------------------------------------------------------

@@ -72,7 +72,7 @@ std::optional<FeatureLevel> labelled_level(leveldb::DB& database) {
 
 std::optional<std::map<std::uint64_t, std::uint64_t>> value_file_sizes(leveldb::DB& database) {
   RecordedValueFiles recorded;
-  if (!read_value_files(database, &recorded).ok()) return std::nullopt;
+  if (!read_value_files(records_in(database), &recorded).ok()) return std::nullopt;
   std::map<std::uint64_t, std::uint64_t> sizes;
   for (const auto& [number, file] : recorded.files) sizes.emplace(number, file.bytes);
   return sizes;
@@ -122,7 +122,8 @@ std::optional<FileFault> look_at_value_file(wal::FileSystem& files, const std::s
   std::optional<FileFault> judged;
   const bool is_judged =
       database.status().ok() &&
-      walk_live_values({*database, nullptr, file ? file->get() : nullptr, number, bytes}, &judged)
+      walk_live_values({records_in(*database), file ? file->get() : nullptr, number, bytes},
+                       &judged)
           .ok();
   return is_judged ? judged : fault;
 }

@@ -21,7 +21,7 @@ constexpr std::uint8_t kBatches = 32;
 MetadataTable::MetadataTable(std::size_t bytes_max, const HashKey& secret)
     : secret_(secret),
       size_max_(std::min<std::size_t>(bytes_max / sizeof(Place), kNone / 2)),
-      evicted_(bytes_max / 2) {
+      evicted_(bytes_max / 4) {
   free_ = add_place();
 }
 

@@ -1,14 +1,15 @@
 // LevelDB behind results, with what it does not have yet before it: opened paranoid over our Env,
-// read with checksums, written by the apply thread alone. Status becomes EngineError here and
+// written by the apply thread alone, read without LevelDB. Status becomes EngineError here and
 // nowhere else.
 #pragma once
 
+#include <leveldb/cache.h>
 #include <leveldb/db.h>
 #include <leveldb/filter_policy.h>
-#include <leveldb/iterator.h>
 
 #include <array>
 #include <atomic>
+#include <boost/container/small_vector.hpp>
 #include <boost/system/result.hpp>
 #include <functional>
 #include <memory>
@@ -17,19 +18,18 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kv/engine/storage/buffer/flusher.h"
 #include "kv/engine/storage/buffer/value_mover.h"
 #include "kv/engine/storage/buffer/write_buffer.h"
 #include "kv/engine/storage/common/compaction_step.h"
 #include "kv/engine/storage/common/types.h"
-#include "kv/engine/storage/garbage/table_cursor.h"
 #include "kv/engine/storage/garbage_collector.h"
 #include "kv/engine/storage/lasting_moments.h"
-#include "kv/engine/storage/leveldb/block_cache.h"
 #include "kv/engine/storage/leveldb/deletion_guard.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
-#include "kv/engine/storage/pages/paged_cursor.h"
+#include "kv/engine/storage/tables/run_walk.h"
 #include "kv/engine/storage/values/table_survey.h"
 #include "kv/engine/storage/values/value_files.h"
 
@@ -42,17 +42,20 @@ class Database;
 
 struct FrozenDatabase {
   WriteBuffer::Frozen buffer;
-  const leveldb::Snapshot* tables = nullptr;
+  /// A read takes the present tables, and sees in them what `snapshot` does. So a moment keeps no
+  /// table that a merge has replaced. Only one without a snapshot has `tables` of its own.
+  std::shared_ptr<const TableSnapshot> snapshot;
+  std::shared_ptr<const TableSet> tables;
   std::shared_ptr<const DeadRanges> dead;
   bool reports = true;  // Its cursors tell the GarbageCollector of the deleted keys that they pass.
   ValueFiles::Pin values;
-  std::uint64_t page_era = PageCache::kNoEra;  // It has none while a flush changes the tables.
 };
 /// A frozen moment of the database; released with its last owner, before the database goes.
 using Moment = std::shared_ptr<const FrozenDatabase>;
 
 /// Walks the keys that begin with a prefix, as of one moment; keys are given without it. It goes on
-/// in the direction in which it was sought.
+/// in the direction in which it was sought. It merges the write buffer's tables and the runs of
+/// LevelDB's, which it keeps on disk for as long as it lives.
 class Cursor {
  public:
   /// kNowhere: for who seeks at once, and would pay for two places.
@@ -69,14 +72,28 @@ class Cursor {
   /// From now on value() gives a placed record as it is (kv/engine/storage/values/value_format.h),
   /// and no value file is read unless load_value() asks for that.
   void leave_values_in_files() { loads_values_ = false; }
-  /// Lets a walk upwards over items use and make cached pages. Call it before the first seek.
-  void use_pages();
   /// Makes value() the whole, checked record. After an error the cursor is not valid.
   EngineResult<void> load_value() {
     if (!is_placed(key_, value_)) return {};
     read_placed_value();
     return valid_ ? EngineResult<void>() : status();
   }
+  /// Returns what `check` says of value(), unless it has held since the record came into memory.
+  /// All callers must check the same.
+  template <class Check>
+  bool check_once(const Check& check) const {
+    if (is_checked_ != nullptr && is_checked_->load(std::memory_order_relaxed)) return true;
+    if (!check()) return false;
+    if (is_checked_ != nullptr) is_checked_->store(true, std::memory_order_relaxed);
+    return true;
+  }
+  /// Returns the block that key() and value() point into, or null if they lie elsewhere.
+  const TableBlock* block() const {
+    if (is_checked_ == nullptr || source() < kBuffers) return nullptr;
+    return &static_cast<const RunWalk*>(order_.back())->block();
+  }
+  /// Returns a small number for the buffer or the run of tables that the present record is from.
+  std::size_t source() const { return order_.back()->age; }
   /// Returns the size of the whole record, wherever its value is.
   std::size_t record_bytes() const {
     return is_placed(key_, value_) ? value_size_in(value_) + kItemTrailerBytes : value_.size();
@@ -85,51 +102,63 @@ class Cursor {
   void seek(std::string_view suffix);
   /// To the last key < `suffix`, empty: to the last of all; from there with prev().
   void seek_below(std::string_view suffix);
-  void next();
-  void prev();
-  /// False at the ends and after an error: ask status(). LevelDB goes on behind a block that it
-  /// cannot read, and may then show deleted keys. A cursor without a moment ends there, since the
-  /// apply thread acts on each key. Others are faster, and their keys count only after status().
+  void next() { step(); }
+  void prev() { step(); }
+  /// False at the ends and after an error: ask status().
   bool valid() const { return valid_; }
-  std::string_view key() const { return key_.substr(prefix_.size()); }
+  std::string_view key() const {
+    return {key_.data() + prefix_.size(), key_.size() - prefix_.size()};
+  }
   std::string_view value() const { return value_; }
   EngineResult<void> status() const;
   /// The same for who only looks on: an error does not fail the database.
   EngineResult<void> passed() const;
   /// Counts the deleted keys of the write buffer that it has stepped over.
   std::uint64_t marks_passed() const { return marks_passed_; }
-  const Moment& moment() const { return moment_; }
 
  private:
-  enum class Way { kUp, kDown };
-  void step(Way way);
-  void settle(Way way);
-  void place(Way way, std::string_view key);
-  /// Makes the nearest key of all the present one, and returns true if that is a deleted one.
-  bool pick_nearest(Way way);
-  void pass_deleted(Way way);
+  friend class Database;
+  static constexpr std::uint32_t kBuffers = 2;  // The ages of the runs of tables follow theirs.
+
+  void go_to(bool up, std::string_view key);
+  void learn_gap(std::string_view sought);
+  void step();
+  void settle();
+  void place(std::string_view key);
+  void place_tables(std::string_view key);
+  /// These two return false if the source has no more keys with the prefix.
+  bool show_buffered(SourceHead& head);
+  bool advance(SourceHead& head);
+  void enter(SourceHead& head);
+  /// Moves the last source of `order_` to its place.
+  void sink();
+  void pass();
+  bool is_at_deleted() const;
+  void pass_deleted();
   void read_placed_value();
-  /// Takes the tables' key if that comes before `buffered_`, which spares the merge.
-  bool goes_on_in_tables();
 
   const Database& database_;
   const std::string prefix_;
   const Moment moment_;
-  const std::uint64_t merges_before_;
-  // The newest first: what an earlier one says of a key holds.
-  std::array<std::optional<WriteBuffer::Cursor>, 2> buffer_;
-  std::optional<PagedCursor> tables_;
+  const std::shared_ptr<const TableSet> tables_;
+  const bool hides_keys_;  // It is asked after `tables_` was taken.
+  std::array<std::optional<WriteBuffer::Cursor>, kBuffers> buffer_;  // the newest first
+  std::array<SourceHead, kBuffers> buffer_heads_;
+  RunWalk::Shared reading_;
+  std::vector<RunWalk> walks_;
+  /// The sources that have keys left. Their keys all differ, and the last has the present one.
+  boost::container::small_vector<SourceHead*, 16> order_;
+  const TableGaps* gaps_;  // those of the moment, or `own_gaps_`
+  TableGaps own_gaps_;
+  std::array<bool, 2> has_sought_far_{};  // downwards and upwards
+  bool is_up_ = true;
   std::string_view stop_;
-  std::uint64_t marks_passed_ = 0;
+  std::uint64_t marks_passed_ = 0, overridden_ = 0;
   bool valid_ = false;
-  const bool checks_each_step_;
   std::string_view key_, value_;
+  std::atomic<bool>* is_checked_ = nullptr;  // null if the value is `loaded_`
   bool loads_values_ = true;
   std::string loaded_;
-  leveldb::Status load_failure_;
-  /// It is set while a walk upwards is at a key of the tables alone: the write buffer's next key,
-  /// or empty if that has none.
-  std::optional<std::string_view> buffered_;
 };
 
 class Database {
@@ -153,11 +182,15 @@ class Database {
   Flusher& flusher() { return flusher_; }
   /// Flushes may write value files once they hold all that has been written so far.
   void allow_value_files() { value_mover_.allow_from(flusher_.batches()); }
+
+  // --- any thread ---
   /// Has LevelDB merge the newest table whose range holds `key` into older ones below it, if there
   /// are any. It returns before that is done.
   void merge_at(std::string_view key);
-
-  // --- any thread ---
+  /// Find and remove the replaced tables that their last cursor has let go. LevelDB would remove
+  /// them only after its next flush or merge, and an idle database has none.
+  bool has_released_tables() const { return !catalog_.released().empty(); }
+  void remove_released_tables();
   /// With TableCompression::kOnceAllowed: tables are compressed from the next flush on.
   void allow_compression() { compression_allowed_ = true; }
   /// Takes one step of a whole compaction, over about `bytes` of tables, and waits until that is
@@ -208,12 +241,9 @@ class Database {
   int level0_files() const { return flusher_.level0_files(); }
   /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;
-  std::uint64_t cached_bytes() const { return cache_.TotalCharge(); }
-  std::uint64_t page_hits() const { return pages_.hits(); }
+  std::uint64_t cached_bytes() const { return table_context_.blocks.bytes(); }
+  std::uint64_t open_table_bytes() const { return table_context_.tables.bytes(); }
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }
-  /// True while the cache has room, and then for one scan in sixteen. What is read often gets into
-  /// the cache all the same; what is not costs more to put in, and to push out, than to read again.
-  bool next_scan_fills_cache() const noexcept;
   /// About how many bytes of table files hold keys with this prefix.
   std::uint64_t table_bytes(const std::string& prefix) const;
   std::uint64_t table_bytes(const KeyRange& keys) const;
@@ -241,8 +271,15 @@ class Database {
   EngineError failure(const leveldb::Status& status) const noexcept;
   /// A flush has failed, so the database fails too.
   void fail_flush(const leveldb::Status& status) noexcept;
-  leveldb::Status open_leveldb(const leveldb::Options& options, const std::string& directory,
-                               std::unique_ptr<leveldb::DB>* db);
+  leveldb::Status open_leveldb(const leveldb::Options& options, leveldb::DB** db);
+  leveldb::Status open_guarded(const leveldb::Options& options, const EngineOptions& engine);
+  leveldb::Status end_flush();
+  std::shared_ptr<const TableSet> tables_of(const FrozenDatabase* moment) const;
+  leveldb::Status find_in_tables(std::string_view key, const FrozenDatabase* moment, Found* found,
+                                 std::string* value) const;
+  /// Returns a moment of the present tables without the write buffer: the last whole flush.
+  std::shared_ptr<FrozenDatabase> stored_moment() const;
+  StoredRecords stored_records() const;
   leveldb::Status compact_tables(leveldb::Slice begin, leveldb::Slice end,
                                  const std::set<std::string>& touched_keys);
   EngineResult<TableSurvey> survey(const KeyRange& keys, std::uint64_t bytes_max) const;
@@ -256,7 +293,6 @@ class Database {
                                 const Moment& moment) const;
   std::optional<KeyRange> run_of_new_keys() const;
   std::uint64_t stored_bytes() const;
-  void reopen_once_compression_is_allowed(leveldb::Options options, const std::string& directory);
   /// Without an executor: LevelDB's work is done now, that no later call waits for it.
   /// With a MergeTimer that is left to run_due_work(), whose callers hold no locks.
   void settle() const {
@@ -268,22 +304,22 @@ class Database {
 
   std::unique_ptr<LevelDbEnv> env_;
   MergeTimer* const timer_;
+  const std::unique_ptr<const leveldb::FilterPolicy> filter_;
+  TableContext table_context_;
+  TableCatalog catalog_{table_context_};
+  mutable DeletionGuard deletions_;
   mutable RecordCache records_;
   mutable WriteBuffer buffer_{records_};
   mutable GarbageCollector garbage_;
   mutable LastingMoments lasting_;
   mutable ValueFiles values_;
   ValueMover value_mover_;
-  DeletionGuard deletions_;
   mutable Flusher flusher_;
-  mutable BlockCache cache_;
-  mutable PageCache pages_{cache_};
-  std::unique_ptr<const leveldb::FilterPolicy> filter_;
+  const std::unique_ptr<leveldb::Cache> leveldb_cache_;  // for the look-ups of flushes
   std::unique_ptr<leveldb::Logger> silence_;
   std::unique_ptr<leveldb::DB> db_;
   mutable std::atomic<bool> failed_{false};
   mutable std::atomic<bool> corrupt_{false};
-  mutable std::atomic<std::uint64_t> scans_{0};
   const std::size_t buffer_bytes_;
   std::atomic<bool> compression_allowed_;
 };

@@ -11,7 +11,6 @@
 
 #include "kv/engine/storage/database.h"
 #include "kv/engine/storage/leveldb/leveldb_slice.h"
-#include "kv/engine/storage/leveldb/table_listing.h"
 
 namespace cairn::kv {
 namespace {
@@ -22,9 +21,9 @@ constexpr std::size_t kRangeEndBytesMax = 8u << 10;
 /// kSweepStrideBytesMin apart.
 constexpr std::uint64_t kSweepSamples = 256, kSweepSampleBytes = 256u << 10;
 constexpr std::uint64_t kSweepStrideBytesMin = 1u << 20, kSweepStepBytes = 16u << 20;
-/// The error allowed in LevelDB's size estimate of a range: up to a block per table at either end.
+/// The error allowed in the size estimate of a range: up to a block per table at either end.
 constexpr std::uint64_t kRangeSizeErrorBytes = 64u << 10;
-/// LevelDB counts a table's index and filter as part of the range in which the table ends. A sample
+/// A table's index and filter count as part of the range in which the table ends. A sample
 /// that seems to hold garbage is therefore repeated with this many bytes, which outweigh them.
 constexpr std::uint64_t kSweepConfirmationBytes = 4u << 20;
 /// The last range may be too short for that, so it may also take this fraction of all tables.
@@ -39,40 +38,32 @@ KeyRange keys_from(const std::string& start, const std::optional<std::string>& e
   return {start, end.value_or(std::string(kPastAllKeys))};
 }
 
-std::uint64_t table_bytes_between(leveldb::DB& db, leveldb::Slice from, leveldb::Slice to) {
-  const leveldb::Range range(from, to);
-  std::uint64_t bytes = 0;
-  db.GetApproximateSizes(&range, 1, &bytes);
-  return bytes;
-}
-
 /// Returns the key about `bytes` of table data after `from`, or nullopt if less is left. It bisects
 /// the tables' indexes, because an iterator would skip deleted keys, which also take space.
-std::optional<std::string> end_of_range(leveldb::DB& db, const std::string& from,
+std::optional<std::string> end_of_range(const TableSet& tables, const std::string& from,
                                         std::uint64_t bytes) {
-  if (table_bytes_between(db, from, slice(kPastAllKeys)) <= bytes) return std::nullopt;
+  if (tables.bytes_between(from, kPastAllKeys) <= bytes) return std::nullopt;
   for (std::string end; end.size() < kRangeEndBytesMax;) {
     end.push_back('\0');
     for (unsigned bit = 0x80; bit != 0; bit >>= 1) {
       const char lower = end.back();
       end.back() = static_cast<char>(static_cast<unsigned char>(lower) | bit);
-      if (table_bytes_between(db, from, end) > bytes) end.back() = lower;
+      if (tables.bytes_between(from, end) > bytes) end.back() = lower;
     }
-    if (table_bytes_between(db, from, end) > bytes / 2) return end;
+    if (tables.bytes_between(from, end) > bytes / 2) return end;
   }
   return std::nullopt;
 }
 
-/// Writes `keys` and the first key of each table in the range again, unchanged. LevelDB rewrites a
+/// Writes those of `keys` that lie in the range again, unchanged. LevelDB rewrites a
 /// bottom-level table only if a newer table overlaps it, so values that were once kept for a
 /// snapshot would otherwise stay. Nobody else may write meanwhile.
 leveldb::Status touch_tables(leveldb::DB& db, leveldb::Slice begin, leveldb::Slice end,
-                             std::set<std::string> keys) {
+                             const std::set<std::string>& keys) {
   leveldb::ReadOptions options;
   options.verify_checksums = true;
   options.fill_cache = false;
   leveldb::WriteBatch batch;
-  keys.merge(first_keys_of_tables(db));
   for (const std::string& key : keys) {
     if (begin.compare(key) > 0 || end.compare(key) < 0) continue;
     std::string value;
@@ -83,10 +74,17 @@ leveldb::Status touch_tables(leveldb::DB& db, leveldb::Slice begin, leveldb::Sli
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
-leveldb::Status compact_range(leveldb::DB& db, leveldb::Slice begin, leveldb::Slice end,
-                              std::set<std::string> touched_keys) {
-  if (auto touched = touch_tables(db, begin, end, std::move(touched_keys)); !touched.ok())
-    return touched;
+std::set<std::string> first_keys_of(const TableSet& tables) {
+  std::set<std::string> keys;
+  for (const TableRun& run : tables.runs)
+    for (const auto& table : run.tables) keys.emplace(table->first());
+  return keys;
+}
+
+leveldb::Status compact_range(leveldb::DB& db, const TableCatalog& catalog, leveldb::Slice begin,
+                              leveldb::Slice end, std::set<std::string> touched_keys) {
+  touched_keys.merge(first_keys_of(*catalog.current()));
+  if (auto touched = touch_tables(db, begin, end, touched_keys); !touched.ok()) return touched;
   db.CompactRange(&begin, &end);
   leveldb::WriteBatch nothing;  // An empty write fetches the error of a failed compaction.
   return db.Write(leveldb::WriteOptions(), &nothing);
@@ -96,7 +94,7 @@ leveldb::Status compact_range(leveldb::DB& db, leveldb::Slice begin, leveldb::Sl
 
 std::optional<std::string> Database::end_of_tables(const std::string& from,
                                                    std::uint64_t bytes) const {
-  return end_of_range(*db_, from, bytes);
+  return end_of_range(*catalog_.current(), from, bytes);
 }
 
 bool Database::between_flushes(const std::function<void()>& work) {
@@ -114,7 +112,7 @@ bool Database::between_flushes(const std::function<void()>& work) {
 /// release that snapshot and compacts again.
 leveldb::Status Database::compact_tables(leveldb::Slice begin, leveldb::Slice end,
                                          const std::set<std::string>& touched_keys) {
-  const auto compact_once = [&] { return compact_range(*db_, begin, end, touched_keys); };
+  const auto compact_once = [&] { return compact_range(*db_, catalog_, begin, end, touched_keys); };
   const std::uint64_t hindered = deletions_.hindered_merges();
   leveldb::Status status = flusher_.between_rounds(compact_once);
   if (!status.ok() || deletions_.hindered_merges() == hindered) return status;
@@ -131,6 +129,7 @@ EngineResult<void> Database::compact(const KeyRange& keys) {
   const leveldb::Status status = compact_tables(keys.start, keys.end, touched);
   if (!status.ok()) return failure(status);
   garbage_.compacted(keys, unseen);
+  remove_released_tables();
   return {};
 }
 
@@ -149,16 +148,9 @@ PlacementRule Database::placement() const {
 }
 
 EngineResult<TableSurvey> Database::survey(const KeyRange& keys, std::uint64_t bytes_max) const {
-  const Moment now = moment();
-  leveldb::ReadOptions options;
-  options.verify_checksums = true;
-  options.fill_cache = false;
-  options.snapshot = now->tables;
-  const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(options));
-  at->Seek(keys.start);
   TableSurvey found;
   const leveldb::Status status =
-      survey_tables(*at, keys.end, bytes_max, placement(), values_.reader(), &found);
+      survey_tables(stored_records(), keys, bytes_max, placement(), values_.reader(), &found);
   if (!status.ok()) return failure(status);
   return found;
 }
@@ -192,7 +184,7 @@ EngineResult<CompactionStep> Database::collect_marked(bool is_first) {
 }
 
 EngineResult<CompactionStep> Database::merge_tables(const std::string& from, std::uint64_t bytes) {
-  CompactionStep step{end_of_range(*db_, from, bytes)};
+  CompactionStep step{end_of_tables(from, bytes)};
   const KeyRange keys = keys_from(from, step.next);
   const bool is_hindered = garbage_.has_old_view();
   if (auto done = compact(keys); !done) return done.error();
@@ -254,7 +246,7 @@ EngineResult<std::optional<std::string>> Database::sweep(const std::string& from
     step = merge_tables(from, kSweepStepBytes);
   } else if (const auto& next = sample->next) {
     const std::uint64_t stride = std::max(all_table_bytes() / kSweepSamples, kSweepStrideBytesMin);
-    step->next = end_of_range(*db_, *next, stride).value_or(*next);
+    step->next = end_of_tables(*next, stride).value_or(*next);
   }
   if (!step) return step.error();
   return step->next;

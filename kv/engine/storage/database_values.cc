@@ -44,11 +44,7 @@ bool Database::collect_values(bool calm) {
 }
 
 std::optional<FileFault> Database::check_value_file(std::string_view name) const {
-  const Moment now = moment();
-  std::optional<FileFault> fault =
-      values_.check(*db_, now->tables, value_file_number(name).value_or(0));
-  settle();
-  return fault;
+  return values_.check(stored_records(), value_file_number(name).value_or(0));
 }
 
 }  // namespace cairn::kv

@@ -21,6 +21,9 @@ constexpr std::size_t kTableGapsMax = 256;
 /// piece without such a key is forgotten.
 constexpr std::size_t kProbesPerGap = 4;
 constexpr std::size_t kReportedGapsMax = 64;
+/// A merge of a table costs about as much as this many seeks in it.
+constexpr std::uint64_t kOverlapsPerMerge = 512;
+constexpr std::size_t kReportedOverlapsMax = 16;
 constexpr std::uint64_t kGarbageBytesMin = 4u << 20;
 constexpr std::uint64_t kGarbageBytesMinWhileCalm = 256u << 10;
 /// Without a hint file, startup samples the tables for gaps: about kTableSamples keys, at least
@@ -182,7 +185,24 @@ void GarbageCollector::saw_gap(const std::string& key) {
   if (reported_.size() < kReportedGapsMax) reported_.insert(key);
 }
 
-void GarbageCollector::count(std::uint64_t blocks, std::uint64_t marks) {
+void GarbageCollector::saw_overlap(std::string_view key) {
+  if (++overlaps_seen_ % kOverlapsPerMerge != 0) return;
+  const std::lock_guard lock(mutex_);
+  if (overlaps_.size() < kReportedOverlapsMax) overlaps_.emplace(key);
+}
+
+bool GarbageCollector::merge_overlap() {
+  std::unique_lock lock(mutex_);
+  if (overlaps_.empty()) return false;
+  const auto key = overlaps_.extract(overlaps_.begin());
+  lock.unlock();
+  if (!database_.failed()) database_.merge_at(key.value());
+  return true;
+}
+
+void GarbageCollector::count(std::uint64_t blocks, std::uint64_t cached_blocks,
+                             std::uint64_t marks) {
+  if (cached_blocks != 0) cached_blocks_read_.fetch_add(cached_blocks, std::memory_order_relaxed);
   if (blocks != 0) blocks_read_.fetch_add(blocks, std::memory_order_relaxed);
   if (marks != 0) marks_passed_.fetch_add(marks, std::memory_order_relaxed);
 }
@@ -198,21 +218,21 @@ GarbageMap::Terms GarbageCollector::terms(bool calm) const {
 
 bool GarbageCollector::has_work(bool calm) const {
   if (runs_.has_probes() || database_.has_value_garbage(calm)) return true;
-  if (calm && database_.can_compact() && database_.flusher().has_obsolete_tables()) return true;
+  if (database_.has_released_tables()) return true;
   if (database_.can_compact() && map_.may_have_work(terms(calm))) return true;
   const std::lock_guard lock(mutex_);
-  return !reported_.empty();
+  return !reported_.empty() || (calm && !overlaps_.empty());
 }
 
 bool GarbageCollector::step(bool calm) {
   runs_.search();
+  database_.remove_released_tables();
   if (const std::set<std::string> reported = take_reported(); !reported.empty()) {
     return database_.between_flushes(
         [&] { index_.set_gaps(survey(reported, false, *index_.current()->era)); });
   }
-  const bool has_collected = database_.collect_values(calm);
+  const bool has_collected = database_.collect_values(calm) || (calm && merge_overlap());
   if (!database_.can_compact()) return has_collected;
-  if (calm && database_.flusher().has_obsolete_tables()) database_.flusher().run_round();
   const std::optional<KeyRange> keys = map_.take(
       terms(calm), {[this](const KeyRange& range) { return database_.table_bytes(range); },
                     [this](const std::string& start, std::uint64_t bytes) {

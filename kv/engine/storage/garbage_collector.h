@@ -5,6 +5,9 @@
 // A gap is remembered by a few keys within it, its probes, and is found again from those at every
 // flush. That takes only a few searches, since the cursors use the gaps of the previous flush. The
 // probes are also saved, so that a start finds the gaps before anything is applied.
+//
+// LevelDB merges overlapping tables that slow its own reads down, but it sees none of ours. So
+// cursors report such tables, and the steps have them merged once writes pause.
 #pragma once
 
 #include <atomic>
@@ -57,11 +60,13 @@ class GarbageCollector {
   void after_move(std::uint64_t batches);
 
   // --- any thread
-  /// Cursors report through the next three functions. `keys` is a long run of deleted keys, as of
+  /// Cursors report through the next four functions. `keys` is a long run of deleted keys, as of
   /// batch number `at` of the write buffer.
   void saw_run(const KeyRange& keys, std::uint64_t at);
   void saw_gap(const std::string& key);
-  void count(std::uint64_t blocks, std::uint64_t marks);
+  /// A cursor has spent about the time of a seek because tables overlap at `key`.
+  void saw_overlap(std::string_view key);
+  void count(std::uint64_t blocks, std::uint64_t cached_blocks, std::uint64_t marks);
 
   /// Says whether step() may have work. `calm` means that the database gets no writes, which lowers
   /// the amount of garbage that is worth compacting.
@@ -80,6 +85,7 @@ class GarbageCollector {
     map_.forget_samples(keys, batches);
   }
   [[nodiscard]] GarbageMetrics metrics() const;
+  [[nodiscard]] std::uint64_t cached_blocks_read() const { return cached_blocks_read_; }
 
  private:
   /// Finds the ranges without live keys around the keys in `probes_` and `fresh`. It must not
@@ -90,6 +96,7 @@ class GarbageCollector {
   /// Seeks to keys spread evenly over the tables, to discover long ranges of deleted keys.
   void sample_tables(std::uint64_t table_bytes);
   [[nodiscard]] std::set<std::string> take_reported();
+  [[nodiscard]] bool merge_overlap();
 
   Database& database_;
   GapHints hints_;
@@ -100,9 +107,11 @@ class GarbageCollector {
   std::set<std::string> probes_;  // keys within the known gaps
   TableGaps gaps_after_move_;
   std::atomic<std::uint64_t> compactions_{0}, blocks_read_{0}, marks_passed_{0};
+  std::atomic<std::uint64_t> cached_blocks_read_{0}, overlaps_seen_{0};
 
   mutable port::Mutex mutex_;
   std::set<std::string> reported_ CAIRN_GUARDED_BY(mutex_);  // keys in gaps that cursors ran into
+  std::set<std::string> overlaps_ CAIRN_GUARDED_BY(mutex_);  // a sample of saw_overlap()
   /// The eras that have ended, oldest first.
   std::deque<std::weak_ptr<const std::uint64_t>> eras_ CAIRN_GUARDED_BY(mutex_);
 };

@@ -53,20 +53,17 @@ leveldb::Status write_versions(std::span<const KeyVersion> versions, leveldb::DB
   return db.Write(leveldb::WriteOptions(), &batch);
 }
 
-/// Returns a snapshot equal to `before` that reads only LevelDB. It drops the cached empty ranges,
+/// Returns a snapshot equal to `before` that reads only tables. It drops the cached empty ranges,
 /// which are not valid for the newer tables, and keeps DeadRanges::era, so that compactions still
 /// wait for the snapshot.
-Moment in_tables_alone(const FrozenDatabase& before, leveldb::DB& db, ValueFiles::Pin values) {
-  auto frozen = std::make_unique<FrozenDatabase>();
+Moment in_tables_alone(const FrozenDatabase& before, DeletionGuard& guard, ValueFiles::Pin values) {
+  auto frozen = std::make_shared<FrozenDatabase>();
   frozen->buffer.at = before.buffer.at;
   frozen->dead = std::make_shared<const DeadRanges>(DeadRanges{.era = before.dead->era});
   frozen->reports = false;
   frozen->values = std::move(values);
-  frozen->tables = db.GetSnapshot();
-  return {frozen.release(), [&db](const FrozenDatabase* ended) {
-            db.ReleaseSnapshot(ended->tables);
-            delete ended;
-          }};
+  frozen->snapshot = guard.snapshot();
+  return frozen;
 }
 
 }  // namespace
@@ -165,7 +162,7 @@ std::vector<std::shared_ptr<LastingMoment>> LastingMoments::take_within(const Me
 
 /// Other readers do not see LevelDB's intermediate states, because the buffer overrides these keys.
 leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db,
-                                           ValueMover& values) {
+                                           DeletionGuard& guard, ValueMover& values) {
   const auto moments = take_within(buffer.moving());
   if (moments.empty()) return {};
   std::vector<Memtable::Sequence> sequences;
@@ -175,10 +172,15 @@ leveldb::Status LastingMoments::move_ahead(WriteBuffer& buffer, leveldb::DB& db,
   const auto versions = versions_by_moment(buffer.moving(), sequences);
   for (std::size_t i = 0; i < moments.size(); ++i) {
     if (auto status = write_versions(versions[i], db, values); !status.ok()) return status;
-    moments[i]->replace(in_tables_alone(*moments[i]->get(), db, values.pin()));
+    moved_.emplace_back(moments[i], in_tables_alone(*moments[i]->get(), guard, values.pin()));
   }
   buffer.moved_upto(sequences.back());
   return {};
+}
+
+void LastingMoments::rebase_moved() {
+  for (auto& [weak, same_keys] : std::exchange(moved_, {}))
+    if (const auto moment = weak.lock()) moment->replace(std::move(same_keys));
 }
 
 }  // namespace cairn::kv

@@ -1,7 +1,7 @@
 // Long-lived database snapshots that do not pin the write buffer. A plain Moment pins the buffer's
 // memtables, so many snapshots would keep as many buffers in memory. A LastingMoment releases them
-// at their flush, which writes the records to LevelDB in snapshot order and takes a LevelDB
-// snapshot for each LastingMoment.
+// at their flush, which writes the records to LevelDB in snapshot order and takes a TableSnapshot
+// for each LastingMoment.
 #pragma once
 
 #include <leveldb/db.h>
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "kv/engine/storage/buffer/write_buffer.h"
+#include "kv/engine/storage/leveldb/deletion_guard.h"
 #include "wal/port/mutex.h"
 
 namespace cairn::kv {
@@ -29,8 +30,7 @@ struct ParkedCursor {
 };
 
 /// A cursor that a reader holds between its calls. Another thread may destroy it meanwhile, so it
-/// is used and destroyed only under the mutex. That is recursive, because the end of a cursor may
-/// run a flush on the same thread if there is no executor.
+/// is used and destroyed only under the mutex.
 struct HeldCursor {
   explicit HeldCursor(std::shared_ptr<Cursor> opened) : cursor(std::move(opened)) {}
   void destroy();
@@ -38,7 +38,7 @@ struct HeldCursor {
   void destroy_soon();
 
   std::atomic<bool> is_unwanted = false;
-  port::RecursiveMutex mutex;
+  port::Mutex mutex;
   std::shared_ptr<Cursor> cursor CAIRN_GUARDED_BY(mutex);
 };
 
@@ -81,10 +81,14 @@ class LastingMoments {
   /// Registers the snapshot of the current state that `freeze` returns. Any thread may call it.
   [[nodiscard]] std::shared_ptr<const LastingMoment> add(
       const std::function<LastingMoment::Frozen()>& freeze);
-  /// Writes the records that the registered snapshots see to `db`, and rebases those snapshots onto
-  /// `db`. The flush calls it in the background, before it writes the rest of the memtable.
+  /// Writes the records that the registered snapshots see to `db`. The flush calls it in the
+  /// background, before it writes the rest of the memtable.
   [[nodiscard]] leveldb::Status move_ahead(WriteBuffer& buffer, leveldb::DB& db,
-                                           ValueMover& values);
+                                           DeletionGuard& guard, ValueMover& values);
+  /// Rebases those snapshots onto the tables, once the flush has stored the records there.
+  void rebase_moved();
+  /// Call it before LevelDB is closed, since a flush may have ended between those two functions.
+  void close() { moved_.clear(); }
   /// Destroys the cursors that readers keep between calls, which would pin the tables that a
   /// compaction replaces. Any thread may call it.
   void drop_cursors();
@@ -93,6 +97,8 @@ class LastingMoments {
   /// Removes and returns the snapshots that see nothing newer than `table`, oldest first.
   [[nodiscard]] std::vector<std::shared_ptr<LastingMoment>> take_within(const Memtable& table);
 
+  /// The snapshots of the running flush, each with its replacement.
+  std::vector<std::pair<std::weak_ptr<LastingMoment>, LastingMoment::Frozen>> moved_;
   port::Mutex mutex_;
   std::vector<std::weak_ptr<LastingMoment>> in_memory_ CAIRN_GUARDED_BY(mutex_);  // oldest first
 };

@@ -45,8 +45,8 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
               "ranges compacted for their deleted records", engine.garbage.compactions);
   out.counter("cairn_engine_scan_blocks_total", "blocks of tables read by scans",
               engine.garbage.blocks_read);
-  out.counter("cairn_engine_scan_page_hits_total", "cached pages of records read by scans",
-              engine.page_hits);
+  out.counter("cairn_engine_scan_page_hits_total", "blocks that scans found in the cache",
+              engine.scan_cache_hits);
   out.counter("cairn_engine_scan_deleted_keys_total", "deleted keys in memory that scans passed",
               engine.garbage.marks_passed);
   out.gauge("cairn_sessions", "sessions open in the partitions here", double(engine.sessions));
@@ -60,6 +60,8 @@ void add_engine_metrics(const EngineMetrics& engine, Samples& out) {
             label("part", std::string("metadata_table")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.block_cache_bytes),
             label("part", std::string("block_cache")));
+  out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.open_table_bytes),
+            label("part", std::string("table_indexes")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.record_cache_bytes),
             label("part", std::string("record_cache")));
   out.gauge("cairn_memory_bytes", "memory in use, by part", double(engine.recent_records_bytes),

@@ -1,6 +1,7 @@
 cairn_test(kv_engine_test
   TIMEOUT 600
   LIBS cairn::kv_engine cairn::kv_command cairn::kv_placement cairn::raft cairn::wal leveldb::leveldb
+  OPTIONS -DCAIRN_KEPT_DATA="${PROJECT_SOURCE_DIR}/tests/kv/offline/golden"
   SOURCES
     ../storage/block_checksum_test.cc
     ../storage/database_test.cc
@@ -10,10 +11,9 @@ cairn_test(kv_engine_test
     ../storage/flush_in_parts_test.cc
     ../storage/garbage_test.cc
     ../storage/manifest_test.cc
-    ../storage/read_ahead_test.cc
     ../storage/reopen_test.cc
-    ../storage/seek_compaction_test.cc
     ../storage/sweep_test.cc
+    ../storage/table_reader_test.cc
     ../storage/value_files_test.cc
     apply_test.cc
     cluster_test.cc

@@ -65,6 +65,21 @@ TEST_F(ItemCursorTest, Flush_MakesItGiveUp_AndLeavesItsItemAsItWas) {
   EXPECT_EQ(view->cursor(kGroup, {}), nullptr);
 }
 
+TEST_F(ItemCursorTest, ItemFromATable_OutlivesTheEngine) {
+  write(100, 'a');
+  ASSERT_TRUE(flush());
+  auto view = snapshot();
+  const auto cursor = view->cursor(kGroup, {});
+  for (int i = 0; i < 50; ++i) ASSERT_EQ(cursor->next(item), Step::kItem);
+  view.reset();
+  restart_with_cache(1U << 20);
+  write(100, 'b');
+  ASSERT_TRUE(flush());
+  EXPECT_EQ(cursor->next(item), Step::kGivenUp);
+  EXPECT_EQ(item.key, name(49));
+  EXPECT_EQ(item.value, std::string(200, 'a'));
+}
+
 TEST_F(ItemCursorTest, OutlivesItsSnapshotAndTheEngine) {
   write(5, 'a');
   ASSERT_TRUE(flush());
@@ -101,10 +116,10 @@ TEST_F(ItemCursorTest, LongWalk_StopsFillingAFullCache_AndMissesNoItem) {
   EXPECT_EQ(read_all(*view->cursor(kGroup, {})), Step::kEnd);
   EXPECT_EQ(seen.size(), kKeys);
   // A walk that went on filling would have left only its last part in the cache.
-  const std::uint64_t before = engine_->metrics().page_hits;
+  const std::uint64_t before = engine_->metrics().scan_cache_hits;
   seen.clear();
   EXPECT_EQ(read_all(*view->cursor(kGroup, {.end = name(kKeys / 4)})), Step::kEnd);
-  EXPECT_GT(engine_->metrics().page_hits, before);
+  EXPECT_GT(engine_->metrics().scan_cache_hits, before);
 }
 
 TEST(HeldCursor, AReaderThatIsStuckInAStep_DoesNotHoldUpTheFlush) {

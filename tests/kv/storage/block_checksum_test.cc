@@ -1,8 +1,10 @@
-// Gets and scans do not ask LevelDB to check blocks, so the table's file must find all damage.
+// Damage to a table is an error value, for Cairn's reader and for LevelDB's merges.
+#include <algorithm>
 #include <cstddef>
 #include <random>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "kv/engine/storage/common/crc32c.h"
 #include "tests/kv/storage/items_on_disk.h"
@@ -49,6 +51,26 @@ TEST_F(BlockChecksums, FlipOfAnyByteOfATable_GivesAnErrorOrTheRightAnswer) {
     }
   }
   EXPECT_GT(refused, 200U);
+}
+
+TEST_F(BlockChecksums, FooterThatClaimsAHugeIndex_FailsReadsAndMerges) {
+  open();
+  RecordBatch batch;
+  for (const char* key : {"a", "z"}) batch.put(key, "v");
+  for (int i = 0; i < 2; ++i) ASSERT_TRUE(database_->write(batch, {}) && flush());
+  database_.reset();
+  std::string handles(3, '\0');
+  append_varint(handles, std::uint64_t{1} << 60);
+  std::vector<std::string> names = disk_->list("d").value();
+  std::ranges::sort(names);
+  const std::string older = "d/" + *std::ranges::find_if(names, is_table);
+  disk_->overwrite(older, disk_->file_size(older).value() - kFooterBytes, handles);
+  open();
+  std::string value;
+  EXPECT_EQ(database_->get("m", &value).error(), EngineError::kCorrupt);
+  open();
+  database_->merge_at("m");
+  EXPECT_TRUE(database_->is_corrupt());
 }
 
 }  // namespace

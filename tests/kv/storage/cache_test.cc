@@ -1,18 +1,17 @@
-// The block cache holds only what can be read again, and pages never change what a scan finds.
+// The caches of blocks and of open tables stay within their bounds, and never change what a read
+// finds. A replaced table stays only for the cursors that read it.
+#include <algorithm>
 #include <cstdint>
 #include <iterator>
-#include <random>
-#include <utility>
-#include <vector>
 
 #include "tests/kv/storage/items_on_disk.h"
-#include "wal/manual_executor.h"
 
 namespace cairn::kv::test {
 namespace {
 
 using CachedBlocks = ItemsOnDisk;
-using CachedPages = ItemsOnDisk;
+using ReplacedTables = ItemsOnDisk;
+using OverlappingTables = ItemsOnDisk;
 using CachedRecords = ItemsOnDisk;
 
 TEST_F(CachedBlocks, OfRemovedTables_AreDropped) {
@@ -26,41 +25,29 @@ TEST_F(CachedBlocks, OfRemovedTables_AreDropped) {
   }
 }
 
-TEST_F(CachedPages, RepeatedScan_ReadsNoBlock_AndKeepsItsRecordsOnce) {
-  // A scan caches blocks too, until it has proved to be long.
-  constexpr std::uint64_t kFirstBlocksBytes = 24U << 10;
+TEST_F(CachedBlocks, SecondScan_ReadsNothing_AndTheFirstReadsInPieces) {
   open();
-  ASSERT_TRUE(write_run(0, 'a') && flush());
+  for (int run = 0; run < 4; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
+  open();
+  const std::uint64_t before = disk_->calls(Disk::Call::kRead);
   const Items first = scan();
-  const std::uint64_t blocks = database_->garbage().metrics().blocks_read;
+  const std::uint64_t reads = disk_->calls(Disk::Call::kRead);
+  EXPECT_LT(reads - before, database_->garbage().metrics().blocks_read * 2 / 3);
   EXPECT_EQ(scan(), first);
-  EXPECT_EQ(database_->garbage().metrics().blocks_read, blocks);
-  EXPECT_LT(database_->cached_bytes(), database_->all_table_bytes() + kFirstBlocksBytes);
-  ASSERT_TRUE(write_run(1, 'a') && flush());
-  EXPECT_LT(database_->cached_bytes(), kFirstBlocksBytes) << "a flush drops all pages";
+  EXPECT_EQ(disk_->calls(Disk::Call::kRead), reads);
 }
 
-TEST_F(CachedPages, ShortScans_LeaveNoGapsThatCostALaterScanMoreThanAColdCache) {
-  constexpr int kRuns = 10;
+TEST_F(CachedBlocks, FullCache_TakesWhatIsReadAgain_AndKeepsItThroughALongScan) {
+  options_.block_cache_bytes = 256U << 10;
   open();
-  for (int run = 0; run < kRuns; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
-  // Each seek at a gap between two pages asks the cache for another block.
-  const auto blocks_of_full_scan = [this] {
-    const auto asked = [this] {
-      return database_->garbage().metrics().blocks_read + database_->page_hits();
-    };
-    const std::uint64_t before = asked();
-    EXPECT_EQ(std::ssize(scan()), kRuns * kRun);
-    return asked() - before;
-  };
-  open();
-  const std::uint64_t cold = blocks_of_full_scan();
-  for (const int items : {1, 10, 30, 70}) {
-    open();
-    for (int first = 0; first < kRuns * kRun; first += items + 3)
-      ASSERT_TRUE(scan(database_->moment(), name(first), items));
-    EXPECT_LE(blocks_of_full_scan(), cold) << "after scans of " << items << " items";
-  }
+  for (int run = 0; run < 10; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
+  ASSERT_EQ(std::ssize(scan()), 10 * kRun);
+  const std::string key = prefix_ + name(9 * kRun);
+  for (int i = 0; i < 3; ++i) ASSERT_EQ(get(key).front(), 'a');
+  ASSERT_EQ(std::ssize(scan()), 10 * kRun);
+  const std::uint64_t reads = disk_->calls(Disk::Call::kRead);
+  EXPECT_EQ(get(key).front(), 'a');
+  EXPECT_EQ(disk_->calls(Disk::Call::kRead), reads);
 }
 
 TEST_F(CachedRecords, SpareAWriteTheTables_UntilTheirKeyChanges) {
@@ -78,16 +65,7 @@ TEST_F(CachedRecords, SpareAWriteTheTables_UntilTheirKeyChanges) {
   EXPECT_EQ(get(key), std::string(300, 'b'));
 }
 
-TEST_F(CachedPages, OneScanForEachFlush_KeepsItsBlocksInstead) {
-  open();
-  for (int run = 0; run < 5; ++run) {
-    ASSERT_TRUE(write_run(run, 'a') && flush());
-    EXPECT_EQ(database_->cached_bytes() > 50'000, run >= 2) << run;
-    ASSERT_TRUE(scan(database_->moment(), name(100), 200));
-  }
-}
-
-TEST_F(CachedPages, DamagedBlock_FailsEveryScanThatPassesIt) {
+TEST_F(CachedBlocks, DamagedBlock_FailsEveryScanThatPassesIt) {
   open();
   ASSERT_TRUE(write_run(0, 'a') && flush());
   for (const auto& [path, bytes] : disk_->image().files)
@@ -98,57 +76,72 @@ TEST_F(CachedPages, DamagedBlock_FailsEveryScanThatPassesIt) {
   }
 }
 
-TEST_F(CachedPages, ScansOfAnyAge_EqualAMap_WhileFlushesRunAndPagesAreEvicted) {
-  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
-    SCOPED_TRACE("seed " + std::to_string(seed));
-    std::mt19937_64 random(seed);
-    wal::ManualExecutor background;
-    disk_ = std::make_unique<Disk>();
-    options_ = {.block_cache_bytes = std::size_t{32u << 10} << seed};
-    open(&background);
-    Items present;
-    std::vector<std::pair<Moment, Items>> views(3, {database_->moment(), present});
-    for (int step = 0; step < 100; ++step) {
-      RecordBatch batch;
-      const bool removes = random() % 4 == 0;
-      for (int i = static_cast<int>(random() % 1000), left = 100; left > 0;
-           --left, i += 1 + step % 3) {
-        present[name(i)] =
-            std::to_string(step) + std::string(random() % 3000 == 0 ? 70'000 : random() % 400, 'v');
-        removes ? batch.remove(prefix_ + name(i)) : batch.put(prefix_ + name(i), present[name(i)]);
-        if (removes) present.erase(name(i));
-      }
-      ASSERT_TRUE(database_->write(batch, {}));
-      if (random() % 8 == 0) (void)flush();
-      if (random() % 2 == 0) background.run_one();
-      // Pages are made only while scans find them again.
-      for (int again = 0; again < 30; ++again)
-        EXPECT_TRUE(scan(database_->moment(), name(500), 70));
-      views[random() % views.size()] = {database_->moment(), present};
-      for (const auto& [moment, items] : views) {
-        const std::string from = name(static_cast<int>(random() % 1300));
-        const std::size_t limit = 1u << random() % 10;
-        Items expected;
-        for (auto at = items.lower_bound(from); at != items.end() && expected.size() < limit; ++at)
-          expected.insert(*at);
-        EXPECT_TRUE(scan(moment, from, limit).value() == expected) << "in step " << step;
-      }
-    }
-    EXPECT_GT(database_->page_hits(), 10u);
-    views.clear();
-    background.run_all();
-    database_.reset();
-  }
-}
-
-TEST_F(CachedPages, ScansOfMoreThanTheCacheHolds_StayWithinIt) {
+TEST_F(CachedBlocks, ScansOfMoreThanTheCacheHolds_StayWithinIt) {
   options_.block_cache_bytes = 1u << 20;
   open();
   for (int run = 0; run < 20; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
   for (int again = 0; again < 3; ++again) {
     EXPECT_EQ(std::ssize(scan()), 20 * kRun);
-    EXPECT_LE(database_->cached_bytes(), options_.block_cache_bytes);
+    EXPECT_LE(database_->cached_bytes() + database_->open_table_bytes(),
+              options_.block_cache_bytes);
   }
+}
+
+TEST_F(CachedBlocks, MoreTablesThanMayBeOpen_AreClosedAndOpenedAgain) {
+  open();
+  for (int run = 0; run < 20; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
+  const Items all = scan();
+  const std::uint64_t bytes_of_all = database_->open_table_bytes();
+  options_.open_files_max = 64 + 2;  // LevelDB has the others.
+  open();
+  for (int again = 0; again < 2; ++again) {
+    const std::uint64_t opens = disk_->calls(Disk::Call::kOpen);
+    EXPECT_EQ(scan(), all);
+    EXPECT_GE(disk_->calls(Disk::Call::kOpen) - opens, 18U);
+    EXPECT_LT(database_->open_table_bytes(), bytes_of_all / 5);
+  }
+}
+
+TEST_F(ReplacedTables, StayForACursor_EvenIfTheyAreNotOpen_ButNotForAMoment) {
+  const auto tables = [this] { return std::ranges::count_if(*disk_->list("d"), is_table); };
+  const auto rewrite = [this](char mark) {
+    RecordBatch batch;
+    for (const char* key : {"a", "z"}) batch.put(key, std::string(1, mark));
+    ASSERT_TRUE(database_->write(batch, {}) && flush());
+    database_->merge_at("m");
+  };
+  open();
+  rewrite('1');
+  const Moment moment = database_->moment();
+  rewrite('2');
+  EXPECT_EQ(tables(), 1);
+  {
+    Cursor cursor(*database_, "", moment, false, Cursor::Begin::kNowhere);
+    rewrite('3');
+    EXPECT_EQ(tables(), 2);
+    cursor.seek("z");
+    ASSERT_TRUE(cursor.valid());
+    EXPECT_EQ(cursor.value(), "1");
+  }
+  while (database_->garbage().has_work(false)) (void)database_->garbage().step(false);
+  EXPECT_EQ(tables(), 1);
+}
+
+TEST_F(OverlappingTables, OfAStoreThatIsOnlyRead_AreMergedOnceWritesPause) {
+  options_.write_buffer_bytes = 4U << 20;
+  open();
+  for (const char mark : {'a', 'b', 'c', 'd', 'e'}) ASSERT_TRUE(write_run(0, mark) && flush());
+  const auto blocks_of_scan = [this] {
+    const std::uint64_t before = database_->garbage().metrics().blocks_read;
+    EXPECT_EQ(scan().at(name(7)).front(), 'e');
+    return database_->garbage().metrics().blocks_read - before;
+  };
+  const std::uint64_t at_first = blocks_of_scan();
+  for (int i = 0; i < 20; ++i) (void)blocks_of_scan();
+  EXPECT_FALSE(database_->garbage().has_work(false));
+  for (int i = 0; i < 200 && blocks_of_scan() > at_first / 4; ++i)
+    while (database_->garbage().has_work(true)) (void)database_->garbage().step(true);
+  EXPECT_LE(blocks_of_scan(), at_first / 4);
 }
 
 }  // namespace

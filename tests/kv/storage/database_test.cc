@@ -1,6 +1,6 @@
 // The database is one ordered map, with moments that stay as they were, whatever of it is in the
-// write buffer, on its way, or in tables. Random changes against a std::map; CAIRN_SEED=N plays
-// one seed alone.
+// write buffer, on its way, or in tables. Random changes, flushes, merges and reopenings against
+// a std::map; CAIRN_SEED=N plays one seed alone.
 #include "kv/engine/storage/database.h"
 
 #include <gtest/gtest.h>
@@ -27,16 +27,36 @@ using Model = std::map<std::string, std::string, std::less<>>;
 
 class World {
  public:
-  explicit World(std::uint64_t seed) : random_(seed), buffer_bytes_(8000 + random_.below(60'000)) {
-    std::string detail;
-    EngineOptions options = small_options();
-    options.write_buffer_bytes = buffer_bytes_;
-    options.record_cache_bytes = 40'000 << random_.below(6);
-    database_ = *Database::open(disk_, "d", options, &background_, &detail);
+  /// Every eighth world has values so large that its levels have several tables, and split keys.
+  explicit World(std::uint64_t seed)
+      : random_(seed),
+        value_bytes_max_(seed % 8 == 0 ? 60'000 : 60),
+        buffer_bytes_((8000 + random_.below(60'000)) * (seed % 8 == 0 ? 100 : 1)) {
+    reopen();
   }
   ~World() {
     background_.run_all();
     frozen_.clear();
+  }
+
+  void reopen() {
+    if (database_) flush();
+    work_off();
+    frozen_.clear();
+    database_.reset();
+    std::string detail;
+    EngineOptions options = small_options();
+    options.write_buffer_bytes = buffer_bytes_;
+    options.record_cache_bytes = 40'000 << random_.below(6);
+    options.block_cache_bytes = 4000 << random_.below(12);
+    options.open_files_max = 65 + static_cast<int>(random_.below(8));
+    options.compression =
+        random_.one_in(3) ? TableCompression::kOnceAllowed : TableCompression::kOff;
+    database_ = *Database::open(disk_, "d", options, &background_, &detail);
+  }
+  void merge() {
+    if (random_.one_in(20)) database_->allow_compression();
+    database_->merge_at(some_key());
   }
 
   void change() {
@@ -49,7 +69,7 @@ class World {
         batch.remove(key);
         model_.erase(key);
       } else {
-        const std::string value(random_.below(random_.one_in(20) ? 3000 : 60),
+        const std::string value(random_.below(random_.one_in(20) ? 3000 : value_bytes_max_),
                                 static_cast<char>('a' + random_.below(26)));
         batch.put(key, value);
         model_[key] = value;
@@ -126,11 +146,11 @@ class World {
       const std::string_view suffix = std::string_view(k).substr(prefix.size());
       if (up ? suffix >= from : from.empty() || suffix < from) wanted.emplace(k, v);
     }
-    ASSERT_EQ(seen, wanted);
+    ASSERT_TRUE(seen == wanted) << seen.size() << " keys of " << wanted.size();
   }
 
   Random random_;
-  const std::size_t buffer_bytes_;
+  const std::size_t value_bytes_max_, buffer_bytes_;
   wal::MemoryFileSystem disk_;
   wal::ManualExecutor background_;
   std::unique_ptr<Database> database_;
@@ -142,7 +162,7 @@ void play(std::uint64_t seed) {
   SCOPED_TRACE("CAIRN_SEED=" + std::to_string(seed));
   World world(seed);
   for (int step = 0; step < 400 && !::testing::Test::HasFatalFailure(); ++step) {
-    switch (world.below(12)) {
+    switch (world.below(13)) {
       case 0:
         world.freeze();
         break;
@@ -156,11 +176,16 @@ void play(std::uint64_t seed) {
       case 4:
         world.work();
         break;
+      case 5:
+        world.below(15) == 0 ? world.reopen() : world.merge();
+        break;
       default:
         world.change();
     }
     world.look();
   }
+  world.change();
+  world.flush();
   world.work_off();
   EXPECT_GT(world.flushes(), 0u);
 }

@@ -125,6 +125,24 @@ TEST_F(Garbage, Walk_StopsAtTheEndOfItsRange) {
   EXPECT_EQ(cursor.marks_passed(), 0u);
 }
 
+TEST_F(Garbage, ManySeeksOfAnOldMoment_CrossTheKeysThatCameLaterOnlyAFewTimes) {
+  open();
+  write("z/", 0, 1, value_);
+  const auto old = database_->lasting_moment();
+  write("q/", 0, 10'000, value_);
+  flush();
+  FrozenDatabase counted = *old->get();
+  counted.reports = true;
+  {
+    Cursor cursor(*database_, {}, Moment(old->get(), &counted), false, Cursor::Begin::kNowhere);
+    for (std::uint64_t i = 100; i > 0; --i) {
+      cursor.seek(queued_key("p/", i));
+      ASSERT_EQ(cursor.key(), queued_key("z/", 0));
+    }
+  }
+  EXPECT_LT(database_->garbage().metrics().blocks_read, 3 * stored() / 4096);
+}
+
 TEST_F(Garbage, AfterARestart_TheFirstListIsFast_WithTheHintsOrWithout) {
   open();
   write("q/", 0, 20'000, value_);

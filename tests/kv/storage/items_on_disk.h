@@ -45,9 +45,7 @@ class ItemsOnDisk : public ::testing::Test {
   [[nodiscard]] EngineResult<Items> scan(const Moment& moment, const std::string& from = "",
                                          std::size_t limit = SIZE_MAX) const {
     Items items;
-    Cursor cursor(*database_, prefix_, moment, database_->next_scan_fills_cache(),
-                  Cursor::Begin::kNowhere);
-    cursor.use_pages();
+    Cursor cursor(*database_, prefix_, moment, true, Cursor::Begin::kNowhere);
     for (cursor.seek(from); cursor.valid() && items.size() < limit; cursor.next()) {
       EXPECT_TRUE(items.empty() || items.rbegin()->first < cursor.key());
       items.emplace_hint(items.end(), cursor.key(), cursor.value());

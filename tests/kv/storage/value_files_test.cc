@@ -14,6 +14,7 @@
 #include "kv/engine/storage/database.h"
 #include "tests/kv/engine/fixture.h"
 #include "tests/kv/engine/stream.h"
+#include "wal/manual_executor.h"
 #include "wal/thread_executor.h"
 
 namespace cairn::kv::test {
@@ -63,6 +64,28 @@ TEST(ValueFiles, WrongCount_IsNoticedAndMended_AndLosesNothing) {
   std::string record;
   ASSERT_TRUE(database->get(item_key_of('a'), &record).value());
   EXPECT_EQ(record, item_record_of(std::string(500, 'a')));
+}
+
+TEST(ValueFiles, CursorFromBeforeTheTableOfACollection_KeepsTheCollectedFile) {
+  wal::MemoryFileSystem disk;
+  wal::ManualExecutor background;
+  const auto database = open_with_value_files(disk, &background);
+  const std::string record = item_record_of(std::string(500, 'v'));
+  RecordBatch put, remove;
+  for (std::uint64_t i = 0; i < 4; ++i) put.put(item_key_of(i), record);
+  for (std::uint64_t i = 1; i < 4; ++i) remove.remove(item_key_of(i));
+  ASSERT_TRUE(database->write(put, {}));
+  flush_unwatched(*database);
+  background.run_all();
+  ASSERT_TRUE(database->write(remove, {}));
+  flush_unwatched(*database);
+  ASSERT_TRUE(background.run_one());
+  ASSERT_GT(database->value_files().metrics().relocated_bytes, 0u);
+  Cursor cursor(*database, item_key_of(0), nullptr, false, Cursor::Begin::kNowhere);
+  background.run_all();
+  cursor.seek({});
+  ASSERT_TRUE(cursor.valid());
+  EXPECT_EQ(cursor.value(), record);
 }
 
 TEST(ValueFiles, FileThatWasPinnedThroughTheLastFlush_IsRemovedByTheClose) {

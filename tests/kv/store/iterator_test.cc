@@ -79,9 +79,7 @@ TEST_P(IteratorTest, ANewOne_ReadsNothing_AndAnyCallFindsItAtTheFirstItem) {
   const auto reads = [this] {
     double sum = 0;
     for (const Sample& sample : store().metrics())
-      if (sample.name == "cairn_engine_scan_blocks_total" ||
-          sample.name == "cairn_engine_scan_page_hits_total")
-        sum += sample.value;
+      if (sample.name == "cairn_engine_scan_blocks_total") sum += sample.value;
     return sum;
   };
   const auto fresh = [this] { return store().snapshot().value().iterator({.prefix = "user/"}); };

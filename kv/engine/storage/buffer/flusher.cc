@@ -9,7 +9,6 @@
 
 #include "kv/command/types/invariant.h"
 #include "kv/engine/storage/buffer/value_mover.h"
-#include "kv/engine/storage/leveldb/read_only_db.h"
 
 namespace cairn::kv {
 namespace {
@@ -21,11 +20,6 @@ constexpr std::size_t kMovedAtOnce = 256u << 10;
 constexpr double kEase = 2;
 /// Rests become shorter over the last ones before the stop, and end with the last.
 constexpr double kLevel0EaseFiles = 3;
-/// Seek compactions are deferred once writes lead by this many look-ups. LevelDB asks for one after
-/// 100 at the earliest.
-constexpr std::size_t kLookUpLeadMin = 64;
-/// Once writes have ended, a deferred compaction waits for at most this many reads.
-constexpr std::size_t kLookUpLeadMax = 1024;
 /// With more tables in level 0, the three parts of a round might not fit below LevelDB's stop.
 constexpr int kLevel0FilesForParts = int{kLevel0StopFiles} - 4;
 
@@ -100,9 +94,7 @@ void Flusher::close() {
     Lock lock(mutex_);
     fail(leveldb::Status::IOError("the database is closed"), calls);
     round_ended_.wait(lock, [this] { return !moving_; });
-    if (deferred_) make_read_only(*db_);  // The item must run, but it then merges nothing.
     db_ = nullptr;
-    schedule_deferred();
   }
   for (const auto& call : calls) call();
 }
@@ -157,7 +149,6 @@ void Flusher::run_round() {
 leveldb::Status Flusher::between_rounds(const std::function<leveldb::Status()>& work) {
   Lock lock(mutex_);
   paused_ = true;
-  schedule_deferred();
   round_ended_.wait(lock, [this] { return memtable_empty() || !failure_.ok(); });
   if (!failure_.ok()) return failure_;
   lock.unlock();
@@ -176,24 +167,6 @@ leveldb::Status Flusher::between_rounds(const std::function<leveldb::Status()>& 
   lock.lock();
   round_ended_.wait(lock, [&] { return flushes_ >= held_back || !failure_.ok(); });
   return status;
-}
-
-void Flusher::count_look_up() noexcept {
-  if (look_up_lead_ < kLookUpLeadMax) ++look_up_lead_;
-}
-
-void Flusher::count_reads(std::size_t reads) {
-  std::size_t lead = look_up_lead_;
-  while (lead > 0 && !look_up_lead_.compare_exchange_weak(lead, lead - std::min(lead, reads))) {
-  }
-  if (lead == 0 || lead > reads) return;
-  const std::lock_guard lock(mutex_);
-  schedule_deferred();
-}
-
-void Flusher::schedule_deferred() {
-  if (const auto item = std::exchange(deferred_, std::nullopt))
-    env_.Schedule(item->function, item->argument);
 }
 
 bool Flusher::memtable_empty() const {
@@ -216,7 +189,6 @@ void Flusher::begin_round(Calls& calls) {
   running_ = std::move(round);
   buffer_.seal();
   ++begun_;
-  has_obsolete_tables_ = false;
   filling_bytes_ = 0;
   calls.push_back([this] { turn(); });
 }
@@ -240,24 +212,9 @@ void Flusher::fail(const leveldb::Status& why, Calls& calls) {
 // --- where LevelDB's work runs
 // --------------------------------------------------------------------
 
-/// Without a flush, a manual compaction or a full level, the item can only be a seek compaction.
-bool Flusher::item_begins(LevelDbEnv::Item item) {
-  Lock lock(mutex_);
-  const bool is_needed = running_ || paused_ || !failure_.ok() || has_full_level(levels_);
-  if (!is_needed && look_up_lead_ >= kLookUpLeadMin) {
-    deferred_ = item;
-    return false;
-  }
-  lock.unlock();
-  is_merging_ = !env_.flushing();
-  deletions_.before_work();
-  return true;
-}
-
 /// Split keys wait for the next flush while LevelDB is busy. Once it is idle they get a flush of
 /// their own, because garbage is kept until then.
 void Flusher::item_ended() {
-  if (is_merging_.exchange(false)) ++merges_;
   deletions_.after_work();
   Calls calls;
   {
@@ -300,7 +257,7 @@ void Flusher::advance(Lock& lock, Calls& calls) {
   }
   if (running_ && is_ready_to_move()) move(lock, calls);
   if (running_ && running_->step == Round::Step::kRotate) rotate(lock, calls);
-  if (running_ && running_->step == Round::Step::kTable) look_for_table(calls);
+  if (running_ && running_->step == Round::Step::kTable) look_for_table(lock, calls);
 }
 
 /// A part moves as soon as the one before it is a table, which is before LevelDB's next item runs.
@@ -328,11 +285,9 @@ bool Flusher::use_database(Lock& lock, Calls& calls, const std::function<leveldb
 }
 
 void Flusher::move(Lock& lock, Calls& calls) {
-  schedule_deferred();
   const std::uint64_t batches = running_->changes;
   const auto work = [&] { return parts_.empty() ? move_records(batches) : move_part(batches); };
   if (!use_database(lock, calls, work)) return;
-  if (parts_.empty()) buffer_.moved();
   running_->step = Round::Step::kRotate;
 }
 
@@ -408,7 +363,7 @@ void Flusher::rotate(Lock& lock, Calls& calls) {
   env_.expect_edit(parts_.empty() ? NextEdit::kEndOfFlush : NextEdit::kPartOfFlush);
 }
 
-void Flusher::look_for_table(Calls& calls) {
+void Flusher::look_for_table(Lock& lock, Calls& calls) {
   // Idle is looked at first: once LevelDB is idle the log's fate is settled.
   const bool idle = env_.idle();
   if (env_.log_live(running_->log)) {
@@ -416,6 +371,11 @@ void Flusher::look_for_table(Calls& calls) {
     return;
   }
   CAIRN_INVARIANT(parts_.empty(), "a flush ends only with its last part");
+  const auto end_flush = [this] {
+    buffer_.moved();
+    return move_hooks_.stored ? move_hooks_.stored() : leveldb::Status();
+  };
+  if (!use_database(lock, calls, end_flush)) return;
   deletions_.flushed();
   flushed_ = running_->point;
   flushed_changes_ = running_->changes;

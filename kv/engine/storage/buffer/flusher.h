@@ -5,7 +5,8 @@
 // the work that turns it into a table. LevelDB never does so by itself, so what it has on disk is
 // always what was sealed at some time, whole. It has reached the disk when LevelDB removes the log
 // that its memtable had (see leveldb_env.h); if LevelDB has nothing scheduled any more and that log
-// is still there, it never will.
+// is still there, it never will. Readers do not see LevelDB's memtable, so the buffer keeps the
+// sealed records until then.
 //
 // A run of new keys becomes a table of its own, which overlaps no other and so needs no compaction.
 // The round then has up to three parts, each with those steps. No compaction runs between them, and
@@ -56,8 +57,7 @@ class Flusher {
 
   /// Before it nothing is flushed. Not while a write() is under way.
   void attach(leveldb::DB* db);
-  /// Fails what waits and forgets the database. Nothing may be called after it but item_begins()
-  /// and item_ended().
+  /// Fails what waits and forgets the database. Nothing may be called after it but item_ended().
   void close();
   /// Runs `task` in the background before each round reaches the disk. Set it before the first
   /// write.
@@ -75,6 +75,8 @@ class Flusher {
     std::function<leveldb::Status()> move_ahead{};
     /// It follows `move_ahead`, and returns the range of a run of new keys, if there is one.
     std::function<std::optional<KeyRange>()> find_run{};
+    /// It runs once readers find all records in the tables, before the round ends.
+    std::function<leveldb::Status()> stored{};
   };
   void around_move(MoveHooks hooks) { move_hooks_ = std::move(hooks); }
   /// What is on disk already, right after opening.
@@ -90,20 +92,6 @@ class Flusher {
   /// Runs `work` while LevelDB's memtable is empty, and holds the next round back meanwhile. A
   /// manual compaction needs this: it flushes the memtable, which must never be half a round.
   leveldb::Status between_rounds(const std::function<leveldb::Status()>& work);
-  /// Counts a look-up in the tables that a write has made. LevelDB merges a table that many
-  /// look-ups have passed (a seek compaction). Such merges are deferred while writes make more
-  /// look-ups than readers, since the next flush would undo their gain. Any thread may call it.
-  void count_look_up() noexcept;
-  /// Counts readers' look-ups in the tables. Any thread may call it.
-  void count_reads(std::size_t reads);
-  /// Counts the merges that have ended. Any thread may call it, and the next two.
-  [[nodiscard]] std::uint64_t merges() const noexcept { return merges_; }
-  /// Notes the end of a cursor that has outlived a merge. LevelDB removes the tables that it kept
-  /// only after the next flush or merge, and an idle database has none.
-  void note_obsolete_tables() noexcept { has_obsolete_tables_ = true; }
-  [[nodiscard]] bool has_obsolete_tables() const noexcept { return has_obsolete_tables_; }
-  /// Says whether a piece of LevelDB's background work may run now, and otherwise defers it.
-  [[nodiscard]] bool item_begins(LevelDbEnv::Item item);
   /// A piece of LevelDB's background work has ended.
   void item_ended();
   /// How long the background may rest, as a share of its work: it leaves the machine to those who
@@ -152,8 +140,6 @@ class Flusher {
   [[nodiscard]] bool blocks_writes() const;
   [[nodiscard]] bool wants_round() const;
   void measure_levels();
-  /// Must precede every wait for LevelDB, which does no work while an item is deferred.
-  void schedule_deferred();
   void begin_round(Calls& calls);
   void answer(std::vector<Done>& waiting, const boost::system::result<FlushPoint>& outcome,
               Calls& calls);
@@ -171,7 +157,7 @@ class Flusher {
   [[nodiscard]] leveldb::Status move_part(std::uint64_t batches);     // without the lock
   [[nodiscard]] leveldb::Status repair_deletions();                   // without the lock
   void rotate(Lock& lock, Calls& calls);
-  void look_for_table(Calls& calls);
+  void look_for_table(Lock& lock, Calls& calls);
 
   LevelDbEnv& env_;
   WriteBuffer& buffer_;
@@ -189,13 +175,10 @@ class Flusher {
   std::atomic<std::uint64_t> awaited_bytes_{0};  // somebody waits until so many are flushed
   std::atomic<std::size_t> filling_bytes_{0};    // of the buffer's table that fills
   std::atomic<int> level0_files_{0};             // when the last memtable was rotated
-  std::atomic<std::size_t> look_up_lead_{0};     // look-ups of writes, less those of readers
   std::atomic<int> measured_level0_files_{0};    // as in `levels_`
   std::atomic<bool> knows_levels_{true};
   std::atomic<bool> hurried_{false};
   std::atomic<bool> closing_{false};
-  std::atomic<std::uint64_t> merges_{0};
-  std::atomic<bool> is_merging_{false}, has_obsolete_tables_{false};
 
   // Held while the memtable is rotated, never while records are written anywhere nor in a callback.
   mutable std::mutex mutex_;
@@ -211,7 +194,6 @@ class Flusher {
   FlushPoint flushed_;                 // of what is on disk
   std::uint64_t flushed_changes_ = 0;
   std::optional<Round> running_;
-  std::optional<LevelDbEnv::Item> deferred_;
   std::vector<Done> wanted_;
   TableLevels levels_;  // after LevelDB's last piece of work
   std::string stats_;   // has its capacity beforehand, so that LevelDB allocates nothing for it

@@ -55,6 +55,21 @@ const Memtable::Entry* Memtable::find(std::string_view key, std::uint64_t hash) 
   return entry;
 }
 
+/// Asks for both children before it compares, since either is likely to miss the processor's cache.
+Memtable::Position Memtable::lower_bound(std::string_view key) const {
+  using Nodes = InOrder::node_traits;
+  Position found = end();
+  for (auto node = Nodes::get_parent(end().pointed_node()); node != nullptr;) {
+    const Entry& here = *InOrder::value_traits::to_value_ptr(node);
+    const auto left = Nodes::get_left(node), right = Nodes::get_right(node);
+    for (const auto child : {left, right}) fetch_memory(child, sizeof(Entry) + key.size());
+    const bool is_below = here.key() < key;
+    if (!is_below) found = in_order_.iterator_to(here);
+    node = is_below ? right : left;
+  }
+  return found;
+}
+
 void Memtable::locate(std::span<Place> places) const {
   for (Place& place : places) {
     const auto found = by_hash_.find(place.hash);
@@ -129,6 +144,7 @@ void Memtable::set(Entry& entry, const RecordBatch::Change& change, Sequence now
   }
   value->sequence = now;
   value->removed = change.removes;
+  value->is_checked.store(false, std::memory_order_relaxed);
   if (change.removes) entry.was_removed = true;
   value->size = static_cast<std::uint32_t>(bytes.size());
   char* const rest =

@@ -8,6 +8,7 @@
 // where they are until the table goes.
 #pragma once
 
+#include <atomic>
 #include <boost/intrusive/set.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstddef>
@@ -48,7 +49,8 @@ class Memtable {
     Sequence sequence = 0;
     std::uint32_t size = 0;
     std::uint32_t capacity = 0;
-    bool removed = false;  // the key is absent, whatever older tables say
+    bool removed = false;                         // the key is absent, whatever older tables say
+    mutable std::atomic<bool> is_checked{false};  // Readers note here that they have checked it.
     // The bytes follow.
     std::string_view bytes() const { return {reinterpret_cast<const char*>(this + 1), size}; }
   };
@@ -71,8 +73,6 @@ class Memtable {
  private:
   struct ByKey {
     bool operator()(const Entry& a, const Entry& b) const { return a.key() < b.key(); }
-    bool operator()(const Entry& a, std::string_view b) const { return a.key() < b; }
-    bool operator()(std::string_view a, const Entry& b) const { return a < b.key(); }
   };
   struct AsItIs {
     using is_avalanching = void;
@@ -111,7 +111,7 @@ class Memtable {
 
   Position begin() const { return in_order_.begin(); }
   Position end() const { return in_order_.end(); }
-  Position lower_bound(std::string_view key) const { return in_order_.lower_bound(key, ByKey()); }
+  Position lower_bound(std::string_view key) const;
   /// Returns an entry near the middle, without a search.
   Position middle() const { return in_order_.root(); }
   /// Keys with the same hash count as one.

@@ -5,6 +5,7 @@
 #include <new>
 
 #include "kv/engine/storage/common/hash.h"
+#include "kv/engine/storage/common/prefetch.h"
 
 namespace cairn::kv {
 namespace {
@@ -16,6 +17,7 @@ constexpr std::size_t kBytesPerBucket = 1024 + 64;
 constexpr std::uint32_t kOffersPerRecordWhenFull = 8;
 /// A record may take at most 1 / kRecordsPerRingMin of a ring.
 constexpr std::size_t kRecordsPerRingMin = 8;
+constexpr std::size_t kUsualRecordBytes = 384;
 constexpr std::uint64_t kPositionMask = (std::uint64_t{1} << 52) - 1;
 
 struct RecordHead {
@@ -46,6 +48,7 @@ bool RecordCache::find(std::string_view key, std::string* value) {
     const std::uint64_t position = slot & kPositionMask;
     if (!has_tag(slot, hash) || shard.end - position > ring_bytes_) continue;
     const char* const record = shard.ring.get() + position % ring_bytes_;
+    fetch_memory(record, kUsualRecordBytes);
     RecordHead head;
     std::memcpy(&head, record, sizeof head);
     if (std::string_view(record + sizeof head, head.key_size) != key) continue;

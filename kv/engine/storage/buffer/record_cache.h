@@ -1,5 +1,5 @@
-// A cache of records that gets have read from LevelDB, so that the next get of such a key skips
-// LevelDB's search and mutex. Readers must ask the write buffer first. Any thread may use it.
+// A cache of records that gets have read from the tables, so that the next get of such a key skips
+// their indexes and filters. Readers must ask the write buffer first. Any thread may use it.
 #pragma once
 
 #include <array>

@@ -31,6 +31,7 @@ void ValueMover::move_with_next_flush(std::vector<MisplacedValue> values) {
 
 void ValueMover::begin(leveldb::DB& db, std::uint64_t batches) {
   db_ = &db;
+  records_ = records_in(db);
   separates_ = batches >= allowed_from_;
   collects_ = false;
 }
@@ -93,7 +94,7 @@ leveldb::Status ValueMover::write(const Memtable::Entry& entry, const Memtable::
 leveldb::Status ValueMover::move(const MisplacedValue& value) {
   std::optional<ValuePlace> place;
   record_.clear();
-  leveldb::Status status = look_up_place(*db_, nullptr, value.key, &record_, &place);
+  leveldb::Status status = look_up_place(records_, value.key, &record_, &place);
   if (!status.ok() || place.has_value() == value.belongs_in_file) return status;
   if (!place) {
     const bool is_due =
@@ -131,7 +132,7 @@ leveldb::Status ValueMover::release(const Memtable::Entry& entry) {
   if (known != nullptr && files_.keeps_places(known->file))
     place = *known;
   else
-    status = look_up_place(*db_, nullptr, entry.key(), &record_, &place);
+    status = look_up_place(records_, entry.key(), &record_, &place);
   if (!place) return status;
   files_.count_dead(entry.key(), *place);
   dead_.add(*place);
@@ -194,7 +195,6 @@ leveldb::Status ValueMover::finish(std::size_t moved_bytes) {
   if (auto status = close_file(); !status.ok()) return reported(status);
   CAIRN_INVARIANT(taken_.empty() && !file_,
                   "all values are written and synced before their table is begun");
-  files_.end_move();
   return {};
 }
 
@@ -209,7 +209,7 @@ leveldb::Status ValueMover::collect(std::uint64_t number, std::uint64_t bytes) {
   };
   std::optional<FileFault> fault;
   status = walk_live_values(
-      {*db_, nullptr, file.get(), number, bytes, copy, [this] { env_.rest(); }, dead_.take(number)},
+      {records_, file.get(), number, bytes, copy, [this] { env_.rest(); }, dead_.take(number)},
       &fault);
   if (!status.ok()) return status;
   if (fault && !fault->unneeded) return fault_status(files_.reader().path_of(number), *fault);

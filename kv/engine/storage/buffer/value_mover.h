@@ -91,6 +91,7 @@ class ValueMover {
 
   DeadOffsets dead_;
   leveldb::DB* db_ = nullptr;
+  StoredRecords records_;  // of `db_`
   bool separates_ = false, collects_ = false;
   std::vector<Taken> taken_;
   leveldb::WriteBatch batch_;

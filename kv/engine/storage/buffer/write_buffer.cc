@@ -25,6 +25,8 @@ void WriteBuffer::write(const RecordBatch& batch) {
     const std::span some = rest.first(std::min(rest.size(), Memtable::kLocatedAtOnce));
     rest = rest.subspan(some.size());
     filling_->locate(some);
+    if (std::ranges::all_of(some, [](const auto& place) { return place.entry != nullptr; }))
+      continue;
     for (const Memtable::Place& place : some)
       if (place.entry == nullptr) filters_[filling_filter_].add(place.hash);
     const std::lock_guard lock(mutex_);
@@ -32,12 +34,12 @@ void WriteBuffer::write(const RecordBatch& batch) {
       if (place.entry == nullptr) place.entry = &filling_->make_entry(place);
   }
   const std::lock_guard lock(mutex_);
-  const Memtable::Sequence newest_reader = readers_.empty() ? 0 : *readers_.rbegin();
+  const Memtable::Sequence read_upto = newest_reader();
   ++newest_;
   for (std::size_t i = 0; i < batch.size(); ++i) {
     CAIRN_INVARIANT(filters_[filling_filter_].may_contain(places_[i].hash),
                     "a key is in its write buffer's filter before it can be read");
-    filling_->set(*places_[i].entry, batch[i], newest_, newest_reader);
+    filling_->set(*places_[i].entry, batch[i], newest_, read_upto);
   }
 }
 
@@ -91,12 +93,11 @@ void WriteBuffer::moved() {
 // --- reading
 // --------------------------------------------------------------------------------------
 
-WriteBuffer::Found WriteBuffer::get(std::string_view key, std::string* value,
-                                    const Frozen* moment) const {
+Found WriteBuffer::get(std::string_view key, std::string* value, const Frozen* moment) const {
   const std::uint64_t hash = Memtable::hash_of(key);
   if (moment == nullptr && !filters_[0].may_contain(hash) && !filters_[1].may_contain(hash))
     return Found::kUnknown;
-  const std::lock_guard lock(mutex_);
+  const std::shared_lock lock(mutex_);
   const Memtable::Sequence at = moment != nullptr ? moment->at : newest_;
   for (const Memtable* table : {moment != nullptr ? moment->filling.get() : filling_.get(),
                                 moment != nullptr ? moment->moving.get() : moving_.get()}) {
@@ -110,57 +111,54 @@ WriteBuffer::Found WriteBuffer::get(std::string_view key, std::string* value,
   return Found::kUnknown;
 }
 
+void WriteBuffer::add_reader() {
+  const std::lock_guard lock(readers_mutex_);
+  if (readers_.empty() || readers_.back().at != newest_) readers_.push_back({newest_, 0});
+  ++readers_.back().count;
+}
+
+Memtable::Sequence WriteBuffer::newest_reader() {
+  const std::lock_guard lock(readers_mutex_);
+  return readers_.empty() ? 0 : readers_.back().at;
+}
+
 void WriteBuffer::release(const Frozen& moment) {
-  const std::lock_guard lock(mutex_);
-  CAIRN_INVARIANT(readers_.contains(moment.at), "a snapshot of the write buffer is released once");
-  readers_.erase(readers_.find(moment.at));
+  const std::lock_guard lock(readers_mutex_);
+  const auto same = std::ranges::lower_bound(readers_, moment.at, {}, &Readers::at);
+  CAIRN_INVARIANT(same != readers_.end() && same->at == moment.at,
+                  "a snapshot of the write buffer is released once");
+  if (--same->count == 0) readers_.erase(same);
 }
 
 // --- walking
 // --------------------------------------------------------------------------------------
 
-void WriteBuffer::Cursor::seek(std::string_view key) {
-  const std::lock_guard lock(mutex_);
-  position_ = table_.lower_bound(key);
-  forward();
+void WriteBuffer::Cursor::begin_at(std::string_view key, bool up) {
+  const std::shared_lock lock(mutex_);
+  is_up_ = up;
+  position_ = up || !key.empty() ? table_.lower_bound(key) : table_.end();
+  take(2);
 }
 
-void WriteBuffer::Cursor::seek_below(std::string_view bound) {
-  const std::lock_guard lock(mutex_);
-  position_ = bound.empty() ? table_.end() : table_.lower_bound(bound);
-  backward();
+void WriteBuffer::Cursor::take_more() {
+  const std::shared_lock lock(mutex_);
+  take(std::min(wanted_ + 2, kTakenMax));
 }
 
-void WriteBuffer::Cursor::next() {
-  const std::lock_guard lock(mutex_);
-  ++position_;
-  forward();
-}
-
-void WriteBuffer::Cursor::prev() {
-  const std::lock_guard lock(mutex_);
-  backward();
-}
-
-/// From here on to the first entry that was there then.
-void WriteBuffer::Cursor::forward() {
-  for (value_ = nullptr; position_ != table_.end(); ++position_) {
-    value_ = position_->value_at(at_);
-    if (value_ == nullptr) continue;
-    key_ = position_->key();
-    return;
-  }
-}
-
-/// To the last one before here.
-void WriteBuffer::Cursor::backward() {
-  value_ = nullptr;
-  while (position_ != table_.begin()) {
-    --position_;
-    value_ = position_->value_at(at_);
-    if (value_ == nullptr) continue;
-    key_ = position_->key();
-    return;
+void WriteBuffer::Cursor::take(std::size_t wanted) {
+  constexpr std::size_t kUsualValueBytes = 384;
+  wanted_ = wanted;
+  const Memtable::Position last = is_up_ ? table_.end() : table_.begin();
+  for (shown_ = count_ = 0; count_ == 0 && position_ != last;) {
+    std::array<const Memtable::Entry*, kTakenMax> entries;
+    std::size_t size = 0;
+    for (; size < wanted && position_ != last; ++size) {
+      entries[size] = &*(is_up_ ? position_++ : --position_);
+      fetch_memory(entries[size]->newest, kUsualValueBytes);
+    }
+    for (const Memtable::Entry* const entry : std::span(entries).first(size))
+      if (const Memtable::Value* const value = entry->value_at(at_))
+        taken_[count_++] = {entry->key(), value};
   }
 }
 

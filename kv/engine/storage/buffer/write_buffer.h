@@ -1,5 +1,5 @@
-// What is applied and not LevelDB's yet: the memtable that fills, and the one before it while its
-// records move to LevelDB. Whoever reads looks here first.
+// What is applied and in no table yet: the memtable that fills, and the one before it while its
+// records move to LevelDB's tables. Whoever reads looks here first.
 //
 // Written by the apply thread, moved by the engine's background, read by any thread. One lock
 // covers both tables; nobody holds it for longer than a batch of values takes to copy.
@@ -10,14 +10,16 @@
 #include <array>
 #include <memory>
 #include <mutex>
-#include <set>
+#include <shared_mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/engine/storage/buffer/key_filter.h"
 #include "kv/engine/storage/buffer/memtable.h"
+#include "kv/engine/storage/buffer/readers_lock.h"
 #include "kv/engine/storage/buffer/record_cache.h"
+#include "kv/engine/storage/tables/open_table.h"
 
 namespace cairn::kv {
 
@@ -55,68 +57,85 @@ class WriteBuffer {
   /// records that `values` takes.
   [[nodiscard]] bool next(Memtable::Position begin, std::size_t bytes_max, leveldb::WriteBatch& out,
                           ValueMover& values);
-  /// LevelDB has them all.
+  /// Readers find them all in the tables.
   void moved();
 
   // --- any thread
   void free_spare_memory() { spare_->exchange(nullptr); }
-  enum class Found { kUnknown, kAbsent, kPresent };
   /// As it is now, or was at `moment`.
   [[nodiscard]] Found get(std::string_view key, std::string* value, const Frozen* moment) const;
   /// `with`: called under the lock, so that what it freezes of LevelDB fits.
   template <class With>
   [[nodiscard]] Frozen freeze(With with) {
-    const std::lock_guard lock(mutex_);
+    const std::shared_lock lock(mutex_);
     with();
-    readers_.insert(newest_);
+    add_reader();
     return {newest_, filling_->empty() ? nullptr : filling_, moving_};
   }
   void release(const Frozen& moment);
   /// Returns the memory that a table of a moment takes.
   [[nodiscard]] std::size_t bytes_of(const Memtable& table) const {
-    const std::lock_guard lock(mutex_);
+    const std::shared_lock lock(mutex_);
     return table.bytes();
   }
 
-  /// Walks a table of a moment, which must outlive it. At the end it is not valid.
+  /// Walks a table of a moment, which must outlive it. At the end it is not valid. It goes on in
+  /// the direction in which it was sought.
   class Cursor {
    public:
     Cursor(const WriteBuffer& buffer, const Memtable& table, Memtable::Sequence at)
         : mutex_(buffer.mutex_), table_(table), at_(at) {}
-    void seek(std::string_view key);
+    void seek(std::string_view key) { begin_at(key, true); }
     /// To the last key < `bound`; empty: to the last of all.
-    void seek_below(std::string_view bound);
-    void next();
-    void prev();
-    [[nodiscard]] bool valid() const { return value_ != nullptr; }
-    [[nodiscard]] std::string_view key() const { return key_; }
-    [[nodiscard]] const Memtable::Value& value() const { return *value_; }
+    void seek_below(std::string_view bound) { begin_at(bound, false); }
+    void step() {
+      if (++shown_ == count_) take_more();
+    }
+    [[nodiscard]] bool valid() const { return shown_ < count_; }
+    [[nodiscard]] std::string_view key() const { return taken_[shown_].key; }
+    [[nodiscard]] const Memtable::Value& value() const { return *taken_[shown_].value; }
 
    private:
-    void forward();
-    void backward();
+    static constexpr std::size_t kTakenMax = 8;
+    struct Taken {
+      std::string_view key;
+      const Memtable::Value* value = nullptr;
+    };
+    void begin_at(std::string_view key, bool up);
+    void take_more();
+    /// Takes the next few entries under one lock, so that their waits for memory overlap.
+    void take(std::size_t wanted);
 
-    std::mutex& mutex_;
+    ReadersLock& mutex_;
     const Memtable& table_;
     const Memtable::Sequence at_;
-    Memtable::Position position_;
-    std::string_view key_;
-    const Memtable::Value* value_ = nullptr;
+    Memtable::Position position_;  // the entry above the last one taken, or downwards that one
+    bool is_up_ = true;
+    std::size_t shown_ = 0, count_ = 0, wanted_ = 0;
+    std::array<Taken, kTakenMax> taken_;
   };
 
  private:
+  struct Readers {
+    Memtable::Sequence at = 0;
+    std::size_t count = 0;
+  };
+  void add_reader();
+  [[nodiscard]] Memtable::Sequence newest_reader();
+
   RecordCache& cache_;
   const std::shared_ptr<SpareBlock> spare_ = std::make_shared<SpareBlock>();
-  mutable std::mutex mutex_;
+  mutable ReadersLock mutex_;
   std::shared_ptr<Memtable> filling_;  // changed by the apply thread alone, under the lock
   std::shared_ptr<Memtable> moving_;
-  /// A key enters its table's filter before it is seen, and leaves it only when LevelDB has it.
+  /// A key enters its table's filter before it is seen, and leaves it only when the tables have it.
   std::array<KeyFilter, 2> filters_;
   std::size_t filling_filter_ = 0;  // changes with filling_
   Memtable::Sequence newest_ = 0;
-  std::multiset<Memtable::Sequence> readers_;
-  Memtable::Position next_;              // of what moves; background
-  Memtable::Sequence moved_upto_ = 0;    // background
+  port::Mutex readers_mutex_;                                      // taken after `mutex_`
+  std::vector<Readers> readers_ CAIRN_GUARDED_BY(readers_mutex_);  // oldest first
+  Memtable::Position next_;                                        // of what moves; background
+  Memtable::Sequence moved_upto_ = 0;                              // background
   std::vector<Memtable::Place> places_;  // of the batch that is written; apply thread
 };
 

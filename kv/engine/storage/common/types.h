@@ -23,9 +23,9 @@ enum class TableCompression {
 
 struct EngineOptions {
   std::size_t write_buffer_bytes = 32u << 20;
-  std::size_t block_cache_bytes = 32u << 20;
+  std::size_t block_cache_bytes = 32u << 20;  // also for the indexes and filters of open tables
   std::size_t record_cache_bytes = 8u << 20;
-  std::size_t metadata_table_bytes = 32u << 20;  // 0: none, every lookup reads LevelDB
+  std::size_t metadata_table_bytes = 32u << 20;  // 0: none, every lookup reads tables
   std::uint32_t sessions_max = 4096;             // per group; replicated limits, same on all nodes
   std::uint32_t session_answers_max = 1024;      // per session, unacknowledged
   std::uint64_t session_idle_ms = 600'000;       // a session expires after this much idle log time
@@ -51,6 +51,7 @@ struct EngineOptions {
   std::function<std::uint64_t()> lease_clock{};
   /// Lease time never pauses, and may run for long without an entry.
   bool lease_time_runs_on = false;
+  std::size_t history_cache_bytes = 16u << 20;  // for recently written items, if history is on
 };
 
 /// Returns the size of the table files that LevelDB's compactions write.

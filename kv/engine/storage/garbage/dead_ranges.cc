@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <functional>
+#include <iterator>
 #include <utility>
 
 namespace cairn::kv {
@@ -67,6 +68,21 @@ TableGaps union_of_gaps(TableGaps gaps, const TableGaps& more) {
       joined.back().above = std::move(gap.above);
   }
   return joined;
+}
+
+const TableGap* gap_above(const TableGaps& gaps, std::string_view key) {
+  const auto later = std::partition_point(gaps.begin(), gaps.end(),
+                                          [key](const TableGap& gap) { return gap.below <= key; });
+  return later != gaps.begin() && std::prev(later)->ends_after(key) ? &*std::prev(later) : nullptr;
+}
+
+const TableGap* gap_below(const TableGaps& gaps, std::string_view bound) {
+  const auto later = std::partition_point(gaps.begin(), gaps.end(), [bound](const TableGap& gap) {
+    return bound.empty() || gap.below < bound;
+  });
+  if (later == gaps.begin()) return nullptr;
+  const TableGap& gap = *std::prev(later);
+  return gap.above.empty() || (!bound.empty() && bound <= gap.above) ? &gap : nullptr;
 }
 
 const DeletedRun* DeadRanges::run_around(std::string_view key) const {

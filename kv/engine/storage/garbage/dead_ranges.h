@@ -17,6 +17,9 @@
 
 namespace cairn::kv {
 
+/// Sorts after every key of the database.
+inline constexpr std::string_view kPastAllKeys = "\xff\xff";
+
 /// A range in which LevelDB has no live key: strictly between `below` and `above`, where an empty
 /// key leaves that side open. Keys that are overridden by the memtable being flushed do not count.
 struct TableGap {
@@ -26,6 +29,10 @@ struct TableGap {
 };
 using TableGaps = std::vector<TableGap>;  // sorted and disjoint
 
+/// Return the gap that contains the keys right above `key`, or right below `bound`, or null. An
+/// empty bound lies above all keys.
+[[nodiscard]] const TableGap* gap_above(const TableGaps& gaps, std::string_view key);
+[[nodiscard]] const TableGap* gap_below(const TableGaps& gaps, std::string_view bound);
 /// Returns the union of two lists of empty key ranges.
 [[nodiscard]] TableGaps union_of_gaps(TableGaps gaps, const TableGaps& more);
 

@@ -43,16 +43,26 @@ std::optional<std::string> compress_block(std::string_view bytes) {
   return std::string(out.get(), size);
 }
 
-std::optional<std::string> uncompress_block(std::string_view bytes, std::size_t size_max) {
+std::optional<std::size_t> uncompressed_size(std::string_view bytes, std::size_t size_max) {
   // Three bytes of Snappy expand to at most 64. Refuse a larger claim before allocating for it.
   constexpr std::size_t kExpansionMax = 22;
   std::size_t size = 0;
   if (snappy_uncompressed_length(bytes.data(), bytes.size(), &size) != SNAPPY_OK ||
       size > size_max || size / kExpansionMax > bytes.size())
     return std::nullopt;
-  std::string out(size, '\0');
-  if (snappy_uncompress(bytes.data(), bytes.size(), out.data(), &size) != SNAPPY_OK)
-    return std::nullopt;
+  return size;
+}
+
+bool uncompress_into(std::string_view bytes, std::span<char> out) {
+  std::size_t size = out.size();
+  return snappy_uncompress(bytes.data(), bytes.size(), out.data(), &size) == SNAPPY_OK;
+}
+
+std::optional<std::string> uncompress_block(std::string_view bytes, std::size_t size_max) {
+  const std::optional<std::size_t> size = uncompressed_size(bytes, size_max);
+  if (!size) return std::nullopt;
+  std::string out(*size, '\0');
+  if (!uncompress_into(bytes, out)) return std::nullopt;
   return out;
 }
 

@@ -1,4 +1,5 @@
-// Keeps deleted keys deleted, although LevelDB 1.23 can lose a deletion (hazard L7).
+// Gives out the snapshots of the tables, and keeps deleted keys deleted in them, although LevelDB
+// 1.23 can lose a deletion (hazard L7).
 //
 // While a snapshot is open, a merge keeps a key's deletion and its older value, and may end a table
 // between them. Such a key is *split*. A later merge can take the first table without the second
@@ -26,17 +27,56 @@
 #include <string>
 #include <string_view>
 
-#include "kv/engine/storage/leveldb/leveldb_base.h"
 #include "wal/port/mutex.h"
 
 namespace cairn::kv {
 
-/// The guard must outlive the databases that protect() returns, and their background work.
+struct TableSet;
+
+/// While it is open, LevelDB keeps the versions that its sequence number sees. A reader takes the
+/// present tables first, and only then asks the two functions below.
+class TableSnapshot : public boost::intrusive::list_base_hook<>,
+                      public std::enable_shared_from_this<TableSnapshot> {
+ public:
+  TableSnapshot(leveldb::DB& db, std::uint64_t sequence, std::uint64_t id)
+      : db_(db), held_(db.GetSnapshot()), sequence_(sequence), id_(id) {}
+  ~TableSnapshot() {
+    if (!is_detached_) db_.ReleaseSnapshot(held_);
+  }
+  TableSnapshot(const TableSnapshot&) = delete;
+  TableSnapshot& operator=(const TableSnapshot&) = delete;
+
+  [[nodiscard]] std::uint64_t sequence() const { return sequence_; }
+  /// Says whether the reader must ask DeletionGuard::hides() of each key that it finds.
+  [[nodiscard]] bool hides_keys() const { return hides_keys_; }
+  /// Returns the tables to read instead of the present ones, or null. A reopened LevelDB knows
+  /// nothing of the earlier snapshots, so those keep the tables of that time.
+  [[nodiscard]] std::shared_ptr<const TableSet> own_tables() const {
+    return is_detached_ ? own_tables_ : nullptr;
+  }
+
+ private:
+  friend class DeletionGuard;
+  leveldb::DB& db_;
+  const leveldb::Snapshot* const held_;
+  const std::uint64_t sequence_, id_;
+  std::shared_ptr<const TableSet> own_tables_;
+  std::atomic<bool> hides_keys_{false}, is_detached_{false};
+};
+
+/// The guard must outlive LevelDB's background work, and LevelDB must outlive the snapshots.
 class DeletionGuard {
  public:
-  /// Wraps `db`; all access must go through the wrapper. A previously wrapped instance must run no
-  /// further compaction, and needs_repair() must be false.
-  [[nodiscard]] std::unique_ptr<leveldb::DB> protect(std::unique_ptr<leveldb::DB> db);
+  /// Guards `db`, which has just been opened with these tables and has given out the sequence
+  /// numbers up to `sequence`. There may be one earlier instance. That must run no further
+  /// compaction, and needs_repair() must be false.
+  void attach(leveldb::DB& db, std::uint64_t sequence,
+              const std::shared_ptr<const TableSet>& tables) noexcept;
+  /// Call it before the attached instance is closed.
+  void close();
+  /// All records must be written through here, by one thread at a time. LevelDB does not tell the
+  /// sequence number of a snapshot, so the guard counts them.
+  [[nodiscard]] leveldb::Status write(leveldb::DB& db, leveldb::WriteBatch& batch);
 
   // --- the thread of LevelDB's background work
   /// Call before_work() and after_work() around each of LevelDB's background tasks.
@@ -50,53 +90,40 @@ class DeletionGuard {
   void flushed() noexcept;
 
   // --- any thread
+  /// Returns a snapshot of all that has been written. Calls between two writes share one.
+  [[nodiscard]] std::shared_ptr<const TableSnapshot> snapshot();
+  /// Says whether `key` must appear absent in `snapshot`.
+  [[nodiscard]] bool hides(const TableSnapshot& snapshot, std::string_view key) const;
+  [[nodiscard]] std::uint64_t last_sequence() const;
   [[nodiscard]] bool needs_repair() const;
   /// Counts the background tasks that kept garbage for a snapshot which only the guard still held.
   [[nodiscard]] std::uint64_t hindered_merges() const { return hindered_merges_; }
 
  private:
-  class GuardedDb;
-  class GuardedIterator;
-
-  struct GuardedSnapshot final : LevelDbBase<leveldb::Snapshot>,
-                                 boost::intrusive::list_base_hook<> {
-    explicit GuardedSnapshot(leveldb::DB& of) : db(of), snapshot(of.GetSnapshot()) {}
-    ~GuardedSnapshot() override { db.ReleaseSnapshot(snapshot); }
-    GuardedSnapshot(const GuardedSnapshot&) = delete;
-    GuardedSnapshot& operator=(const GuardedSnapshot&) = delete;
-
-    leveldb::DB& db;
-    const leveldb::Snapshot* const snapshot;
-    std::uint64_t id = 0;
-    std::shared_ptr<GuardedSnapshot> self;  // null once its user has released it
-    std::atomic<bool> hides_keys{false};
-  };
-
-  /// The snapshots of `db` with the ids from `first` to `last`.
+  struct SnapshotInUse;
+  /// The snapshots with the ids from `first` to `last`.
   struct SnapshotRange {
-    const leveldb::DB* db = nullptr;
     std::uint64_t first = 0, last = 0;
   };
 
-  [[nodiscard]] const leveldb::Snapshot* open_snapshot(leveldb::DB& db);
-  void release(const GuardedSnapshot& snapshot);
-  /// Says whether `key` must appear absent in `snapshot`. Call it after reading the key, because
-  /// the repair and the next merge may both happen during the read.
-  [[nodiscard]] bool hides(const GuardedSnapshot& snapshot, std::string_view key) const;
+  void forget_newest() noexcept;
   [[nodiscard]] leveldb::Status hide_where_absent(const std::set<std::string>& keys);
-  void close(leveldb::DB& db);
 
   mutable port::Mutex mutex_;  // taken before LevelDB's mutex, and never held during I/O
   leveldb::DB* db_ CAIRN_GUARDED_BY(mutex_) = nullptr;  // the instance that merges
-  boost::intrusive::list<GuardedSnapshot> open_ CAIRN_GUARDED_BY(mutex_);  // oldest first
+  /// The snapshots that are in use, oldest first.
+  boost::intrusive::list<TableSnapshot> open_ CAIRN_GUARDED_BY(mutex_);
   std::uint64_t last_id_ CAIRN_GUARDED_BY(mutex_) = 0;
+  std::uint64_t last_sequence_ CAIRN_GUARDED_BY(mutex_) = 0;
   /// Kept open during a merge, and while a key is split.
-  std::shared_ptr<GuardedSnapshot> held_ CAIRN_GUARDED_BY(mutex_);
+  std::shared_ptr<TableSnapshot> held_ CAIRN_GUARDED_BY(mutex_);
   std::set<std::string> split_ CAIRN_GUARDED_BY(mutex_);
   /// LevelDB's memtable has the repairs of `split_`.
   bool is_repaired_ CAIRN_GUARDED_BY(mutex_) = false;
   std::multimap<std::string, SnapshotRange, std::less<>> hidden_ CAIRN_GUARDED_BY(mutex_);
   std::atomic<std::uint64_t> hindered_merges_{0};
+  /// It is shared until the next write. Its end takes the mutex.
+  std::shared_ptr<const TableSnapshot> newest_ CAIRN_GUARDED_BY(mutex_);
 };
 
 }  // namespace cairn::kv

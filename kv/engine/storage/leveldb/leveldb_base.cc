@@ -11,15 +11,13 @@ void LevelDbBase<Interface>::emit_type_information() {
   throw static_cast<LevelDbBase*>(nullptr);  // NOLINT: only the pointer's type matters
 }
 
-template class LevelDbBase<leveldb::Cache>;
 template class LevelDbBase<leveldb::DB>;
 template class LevelDbBase<leveldb::Env>;
 template class LevelDbBase<leveldb::FileLock>;
-template class LevelDbBase<leveldb::Iterator>;
 template class LevelDbBase<leveldb::Logger>;
 template class LevelDbBase<leveldb::RandomAccessFile>;
 template class LevelDbBase<leveldb::SequentialFile>;
-template class LevelDbBase<leveldb::Snapshot>;
 template class LevelDbBase<leveldb::WritableFile>;
+template class LevelDbBase<leveldb::WriteBatch::Handler>;
 
 }  // namespace cairn::kv

@@ -6,10 +6,9 @@
 // share with the program, which breaks the program's sanitizers.
 #pragma once
 
-#include <leveldb/cache.h>
 #include <leveldb/db.h>
 #include <leveldb/env.h>
-#include <leveldb/iterator.h>
+#include <leveldb/write_batch.h>
 
 namespace cairn::kv {
 
@@ -24,18 +23,16 @@ class LevelDbBase : public Interface {
   static void emit_type_information();
 };
 
-extern template class LevelDbBase<leveldb::Cache>;
 extern template class LevelDbBase<leveldb::DB>;
 extern template class LevelDbBase<leveldb::Env>;
 extern template class LevelDbBase<leveldb::FileLock>;
-extern template class LevelDbBase<leveldb::Iterator>;
 extern template class LevelDbBase<leveldb::Logger>;
 extern template class LevelDbBase<leveldb::RandomAccessFile>;
 extern template class LevelDbBase<leveldb::SequentialFile>;
-extern template class LevelDbBase<leveldb::Snapshot>;
 extern template class LevelDbBase<leveldb::WritableFile>;
+extern template class LevelDbBase<leveldb::WriteBatch::Handler>;
 
-/// The base of our wrappers of leveldb::DB. Fedora's LevelDB adds two pure virtual methods to that
+/// The base of our wrapper of leveldb::DB. Fedora's LevelDB adds two pure virtual methods to that
 /// interface, which Cairn never calls. They have no `override`, since other systems lack them.
 class DbWrapper : public LevelDbBase<leveldb::DB> {
  public:

@@ -149,7 +149,6 @@ leveldb::Status LevelDbEnv::NewSequentialFile(const std::string& path,
 leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
                                                 leveldb::RandomAccessFile** result) noexcept {
   *result = nullptr;
-  ++block_reads.count;  // LevelDB now reads the table's index, without asking the cache.
   return guarded([&] {
     wal::Result<std::unique_ptr<wal::File>> opened = files_.open(path, wal::OpenMode::kRead);
     if (!opened) {
@@ -193,8 +192,8 @@ leveldb::Status LevelDbEnv::NewWritableFile(const std::string& path,
       *result = make_table_file(path, std::move(*opened), health_, table_bytes_written_,
                                 [this] { rest(); });
     else if (is_manifest(path))
-      *result = make_manifest_file(files_, path, std::move(*opened), health_, *this, keys_split_,
-                                   next_edit_);
+      *result = make_manifest_file(files_, path, std::move(*opened), health_, *this,
+                                   hooks_.manifest, next_edit_);
     else
       *result = make_writable_file(path, std::move(*opened), health_, this);
     return leveldb::Status::OK();
@@ -255,35 +254,12 @@ leveldb::Status LevelDbEnv::RemoveFile(const std::string& path) noexcept {
       return leveldb::Status::OK();
     }
     if (only_looks_) return leveldb::Status::OK();
+    const std::optional<std::uint64_t> table = number_before(".ldb", path);
+    if (table && hooks_.may_remove_table && !hooks_.may_remove_table(*table))
+      return leveldb::Status::OK();
     if (health_.broken()) return broken_status(path);
-    if (keeps(path)) return leveldb::Status::OK();
     // A file that stays is removed later; LevelDB looks for such files after each compaction.
     if (const auto done = files_.remove(path); !done) return to_status(path, done.error());
-    return leveldb::Status::OK();
-  });
-}
-
-bool LevelDbEnv::keeps(const std::string& path) {
-  const std::optional<std::uint64_t> table = number_before(".ldb", path);
-  const std::lock_guard lock(mutex_);
-  if (!table || *table >= kept_below_) return false;
-  kept_tables_.insert(path);
-  return true;
-}
-
-void LevelDbEnv::keep_tables_below(std::uint64_t number) noexcept {
-  std::set<std::string> released;
-  {
-    const std::lock_guard lock(mutex_);
-    kept_below_ = number;
-    if (number == 0) released.swap(kept_tables_);
-  }
-  if (released.empty()) return;
-  // If there is no memory for the task, LevelDB removes them after its next compaction.
-  (void)guarded([&] {
-    post([this, paths = std::move(released)] {
-      for (const std::string& path : paths) (void)RemoveFile(path);
-    });
     return leveldb::Status::OK();
   });
 }

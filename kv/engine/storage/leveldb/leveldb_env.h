@@ -51,13 +51,15 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   void only_look() { only_looks_ = true; }
   /// Before LevelDB is opened: it finds a log with these bytes.
   void replay_log(std::uint64_t number, std::string bytes);
-  /// Before LevelDB is opened: `item_begins` is called before each piece of its background work,
-  /// and `keys_split` before a merge records tables that share a key. If `item_begins` returns
-  /// false, the item does not run, and must be passed to Schedule() again.
-  void watch_merges(std::function<bool(Item)> item_begins, KeysSplit keys_split) {
-    item_begins_ = std::move(item_begins);
-    keys_split_ = std::move(keys_split);
-  }
+  /// Any of these may be null.
+  struct Hooks {
+    std::function<void()> item_begins{};  // before each piece of LevelDB's background work
+    ManifestHooks manifest{};
+    /// A table for which it returns false stays, and LevelDB asks again after its next work.
+    std::function<bool(std::uint64_t number)> may_remove_table{};
+  };
+  /// Call it before LevelDB is opened.
+  void watch(Hooks hooks) { hooks_ = std::move(hooks); }
   /// Without an executor: runs what is queued, and what that queues. With one: only what it had no
   /// memory to take. Never call it from within LevelDB. Called from within itself it does nothing.
   /// It asks `stops` before each task and after the last one.
@@ -73,10 +75,6 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   bool idle() const noexcept;
   /// False: work runs in drain(), on the callers' thread.
   bool has_executor() const noexcept { return background_ != nullptr; }
-
-  /// Tables with a lower number are not removed, because another instance of LevelDB still reads
-  /// them. 0 ends that, and has those removed that LevelDB has asked to remove meanwhile.
-  void keep_tables_below(std::uint64_t number) noexcept;
 
   void expect_edit(NextEdit kind) noexcept { next_edit_ = kind; }
 
@@ -126,8 +124,6 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   leveldb::Status not_opened(const std::string& path,
                              const boost::system::error_code& error) noexcept;
   void run_item(void (*function)(void*), void* argument);
-  /// Returns true, and remembers the file, if it is a table that must stay for now.
-  bool keeps(const std::string& path);
   void run_left_over();
   void item_done();
   void enqueue(std::function<void()> task);
@@ -137,8 +133,7 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   wal::Executor* const background_;
   const std::function<void()> item_ended_;
   const std::function<double()> ease_;
-  std::function<bool(Item)> item_begins_;
-  KeysSplit keys_split_;
+  Hooks hooks_;
   std::atomic<NextEdit> next_edit_{NextEdit::kOther};
   std::string replayed_log_;  // until LevelDB has opened it
   bool only_looks_ = false;
@@ -158,8 +153,6 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   bool names_unsynced_ = false;   // files were created since the last sync of the directory
   std::uint64_t ticks_ = 0;       // LevelDB takes times only for its statistics
   std::weak_ptr<wal::FileLock> directory_lock_;  // all instances of LevelDB here share it
-  std::uint64_t kept_below_ = 0;
-  std::set<std::string> kept_tables_;
 };
 
 }  // namespace cairn::kv

@@ -24,7 +24,8 @@ void LevelDbEnv::Schedule(void (*function)(void*), void* argument) noexcept {
 }
 
 void LevelDbEnv::run_item(void (*function)(void*), void* argument) {
-  if (!item_begins_ || item_begins_({function, argument})) function(argument);
+  if (hooks_.item_begins) hooks_.item_begins();
+  function(argument);
   {
     const std::lock_guard lock(mutex_);
     --items_;

@@ -76,13 +76,19 @@ leveldb::WritableFile* make_table_file(std::string path, std::unique_ptr<wal::Fi
 /// What a manifest's next edit is. The edits of a flush's parts are held back, and written as one
 /// with the last. Any other edit fails while some are held, since it would store half a flush.
 enum class NextEdit { kOther, kPartOfFlush, kEndOfFlush };
-using KeysSplit = std::function<void(std::set<std::string>)>;
+/// Either may be null.
+struct ManifestHooks {
+  /// Hears of the keys that an edit splits between two tables, before that edit is written.
+  std::function<void(std::set<std::string>)> keys_split{};
+  /// Gets each edit once it is durable. An error fails LevelDB's work.
+  std::function<leveldb::Status(std::string_view edit, bool is_first)> edit_written{};
+};
 /// What a sync makes durable is one edit, and there as a whole or not at all
-/// (kv/engine/storage/leveldb/manifest.h). `keys_split` may be null; it hears of an edit before
-/// that is written. LevelDB only appends to its manifest, so the file compacts itself as it grows.
+/// (kv/engine/storage/leveldb/manifest.h). LevelDB only appends to its manifest, so the file
+/// compacts itself as it grows.
 leveldb::WritableFile* make_manifest_file(wal::FileSystem& files, std::string path,
                                           std::unique_ptr<wal::File> file, DiskHealth& health,
-                                          NameSync& names, KeysSplit keys_split,
+                                          NameSync& names, ManifestHooks hooks,
                                           std::atomic<NextEdit>& next_edit);
 
 }  // namespace cairn::kv

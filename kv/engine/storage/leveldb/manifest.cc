@@ -51,15 +51,10 @@ bool begins_edit(std::string_view rest) {
          holds_record(rest, type);
 }
 
-struct TableKeys {
-  std::uint64_t level = 0;
-  std::string first, last;
-  std::string field;  // the bytes that have added the table
-};
-
 /// What the edits that were read add up to.
 struct EditedState {
-  std::map<std::uint64_t, TableKeys> tables;
+  std::map<std::uint64_t, AddedTable> tables;
+  std::set<std::uint64_t> removed;  // tables that these edits have not added
   std::uint64_t log_number = 0, last_sequence = 0;
   /// The newest bytes of each other field, by tag and level.
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::string> fields;
@@ -73,9 +68,14 @@ bool take_sized(std::string_view& edit, std::string_view* bytes) {
   return true;
 }
 
-/// LevelDB appends a sequence number and a type to each key.
-std::string user_key(std::string_view key) {
-  return std::string(key.substr(0, key.size() - std::min(key.size(), sizeof(std::uint64_t))));
+ListedTable listed_table(std::uint64_t number, std::uint64_t bytes, std::string_view first,
+                         std::string_view last) {
+  const auto untagged = [](std::string_view key) {
+    return std::string(key.substr(0, key.size() - std::min(key.size(), kKeyTagBytes)));
+  };
+  ListedTable table{number, bytes, untagged(first), untagged(last)};
+  table.first_sequence = ByteReader(first.substr(table.first.size())).le<std::uint64_t>() >> 8;
+  return table;
 }
 
 bool take_edit(std::string_view edit, EditedState* state) {
@@ -103,13 +103,13 @@ bool take_edit(std::string_view edit, EditedState* state) {
         break;
       case kDeletedFile:
         if (!take_varint(edit, &level) || !take_varint(edit, &number)) return false;
-        state->tables.erase(number);
+        if (state->tables.erase(number) == 0) state->removed.insert(number);
         break;
       case kNewFile:
         if (!take_varint(edit, &level) || !take_varint(edit, &number) ||
             !take_varint(edit, &size) || !take_sized(edit, &first) || !take_sized(edit, &last))
           return false;
-        state->tables[number] = {level, user_key(first), user_key(last), field()};
+        state->tables[number] = {listed_table(number, size, first, last), level, field()};
         break;
       default:
         return false;
@@ -122,11 +122,12 @@ bool take_edit(std::string_view edit, EditedState* state) {
 /// The tables of level 0 overlap anyway, and LevelDB merges those together.
 std::set<std::string> split_keys_in(const EditedState& state) {
   std::multiset<std::pair<std::uint64_t, std::string_view>> firsts;
-  for (const auto& [number, table] : state.tables) firsts.emplace(table.level, table.first);
+  for (const auto& [number, added] : state.tables) firsts.emplace(added.level, added.table.first);
   std::set<std::string> split;
-  for (const auto& [number, table] : state.tables) {
+  for (const auto& [number, added] : state.tables) {
+    const ListedTable& table = added.table;
     const std::size_t itself = table.first == table.last ? 1 : 0;
-    if (table.level > 0 && firsts.count({table.level, table.last}) > itself)
+    if (added.level > 0 && firsts.count({added.level, table.last}) > itself)
       split.insert(table.last);
   }
   return split;
@@ -288,6 +289,12 @@ std::set<std::string> keys_split_by_edit(std::string_view edit) {
   EditedState state;
   (void)take_edit(edit, &state);
   return split_keys_in(state);
+}
+
+std::optional<TableChanges> table_changes_in(std::string_view edit) {
+  EditedState state;
+  if (!take_edit(edit, &state)) return std::nullopt;
+  return TableChanges{std::move(state.removed), std::move(state.tables), state.last_sequence};
 }
 
 std::string log_of_deletions(std::span<const std::string> keys, std::uint64_t sequence) {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <span>
@@ -49,6 +50,25 @@ struct Manifest {
 /// Convert between one edit and its records, which begin at `offset` of their file.
 [[nodiscard]] std::string to_records(std::string_view content, std::uint64_t offset);
 [[nodiscard]] std::string from_records(std::string_view records, std::uint64_t offset);
+
+struct ListedTable {
+  std::uint64_t number = 0, bytes = 0;
+  std::string first, last;           // keys
+  std::uint64_t first_sequence = 0;  // of the table's first record
+};
+struct AddedTable {
+  ListedTable table;
+  std::uint64_t level = 0;
+  std::string field;  // the bytes that have added the table
+};
+/// A table that moves to another level is both removed and added.
+struct TableChanges {
+  std::set<std::uint64_t> removed;
+  std::map<std::uint64_t, AddedTable> added;  // by number
+  std::uint64_t last_sequence = 0;
+};
+/// Returns nothing if the edit has an unknown form.
+[[nodiscard]] std::optional<TableChanges> table_changes_in(std::string_view edit);
 /// Returns the split keys among the new tables of one edit.
 [[nodiscard]] std::set<std::string> keys_split_by_edit(std::string_view edit);
 /// Returns the bytes of a log of LevelDB, whose records are like those of a manifest. It deletes

@@ -33,13 +33,6 @@ TableLevels parse_levels(const std::string& stats) {
   return levels;
 }
 
-bool has_full_level(const TableLevels& levels) {
-  std::uint64_t target = kLevel1TargetBytes;
-  for (std::size_t level = 1; level + 1 < levels.bytes.size(); ++level, target *= kLevelGrowth)
-    if (levels.bytes[level] >= target) return true;
-  return !levels.is_known || levels.level0_files >= kLevel0MergeFiles;
-}
-
 /// Assumes that each level's excess is merged down, and rewrites the same share of the next level.
 std::uint64_t pending_merge_bytes(const TableLevels& levels) {
   bool overdue = levels.level0_files >= kLevel0MergeFiles;

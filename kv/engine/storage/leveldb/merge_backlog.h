@@ -24,8 +24,6 @@ struct TableLevels {
 
 /// Reads LevelDB's property "leveldb.stats", which rounds the sizes to MiB.
 [[nodiscard]] TableLevels parse_levels(const std::string& stats);
-/// Returns false only if LevelDB will merge no level because of its size.
-[[nodiscard]] bool has_full_level(const TableLevels& levels);
 /// Estimates what merges must write to empty level 0 and to bring the other levels back to their
 /// sizes. It is 0 while no merge is overdue.
 [[nodiscard]] std::uint64_t pending_merge_bytes(const TableLevels& levels);

@@ -1,10 +1,10 @@
-// A LevelDB that can be opened again with other options, once, while other threads use it. LevelDB
-// fixes its compression when it is opened, but a node may only begin to compress when its cluster
-// reaches the feature level for that.
+// LevelDB as the database uses it: its writes pass the DeletionGuard, and it can be opened again
+// with other options, once, while other threads use it. LevelDB fixes its compression when it is
+// opened, but a node may only begin to compress when its cluster reaches the feature level for
+// that.
 //
-// The second instance is opened beside the first. The first then becomes read-only, and serves the
-// snapshots and iterators that it has given out until the last of them ends. So readers neither
-// wait for the reopening nor delay it, and they go on if it fails.
+// The second instance is opened beside the first, which then becomes read-only and is closed.
+// Readers need neither, so they do not wait for the reopening, and they go on if it fails.
 #pragma once
 
 #include <leveldb/db.h>
@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 
+#include "kv/engine/storage/leveldb/deletion_guard.h"
 #include "kv/engine/storage/leveldb/leveldb_base.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
 #include "wal/port/mutex.h"
@@ -23,10 +24,14 @@ namespace cairn::kv {
 
 class ReopenableDb final : public DbWrapper {
  public:
+  /// Opens an instance on `env`, and attaches it to the guard.
   using Opener = std::function<leveldb::Status(leveldb::DB**)>;
 
-  /// `db`, and the LevelDB instance that `open_again` opens, both use `env`.
-  ReopenableDb(LevelDbEnv& env, std::unique_ptr<leveldb::DB> db, Opener open_again);
+  ReopenableDb(LevelDbEnv& env, DeletionGuard& guard, std::unique_ptr<leveldb::DB> db,
+               Opener open_again);
+  ~ReopenableDb() override { guard_.close(); }
+  ReopenableDb(const ReopenableDb&) = delete;
+  ReopenableDb& operator=(const ReopenableDb&) = delete;
 
   /// Opens the second instance, unless that has succeeded before. Call it where LevelDB's
   /// background work runs, while the memtable is empty and nobody writes. After a failure that has
@@ -40,9 +45,11 @@ class ReopenableDb final : public DbWrapper {
   leveldb::Status Write(const leveldb::WriteOptions& options, leveldb::WriteBatch* batch) override;
   leveldb::Status Get(const leveldb::ReadOptions& options, const leveldb::Slice& key,
                       std::string* value) override;
+  /// An iterator must end before the next try_reopen().
   leveldb::Iterator* NewIterator(const leveldb::ReadOptions& options) override;
-  const leveldb::Snapshot* GetSnapshot() override;
-  void ReleaseSnapshot(const leveldb::Snapshot* snapshot) override;
+  /// Only the guard gives out snapshots. Null stands for the newest state.
+  const leveldb::Snapshot* GetSnapshot() override { return nullptr; }
+  void ReleaseSnapshot(const leveldb::Snapshot* /*snapshot*/) override {}
   bool GetProperty(const leveldb::Slice& property, std::string* value) override;
   void GetApproximateSizes(const leveldb::Range* ranges, int count, std::uint64_t* sizes) override;
   void CompactRange(const leveldb::Slice* begin, const leveldb::Slice* end) override;
@@ -50,14 +57,11 @@ class ReopenableDb final : public DbWrapper {
  private:
   /// An owning pointer for the first instance, non-owning for the second, which outlives its users.
   using Instance = std::shared_ptr<leveldb::DB>;
-  struct InstanceSnapshot;
 
   [[nodiscard]] Instance current() const;
-  /// Returns the LevelDB instance that owns `options.snapshot`, and replaces that wrapper by the
-  /// instance's own snapshot.
-  [[nodiscard]] Instance instance_for(leveldb::ReadOptions& options) const;
 
   LevelDbEnv& env_;
+  DeletionGuard& guard_;
   const Opener open_again_;
   std::unique_ptr<leveldb::DB> second_;
   std::atomic<bool> reopened_{false};  // set after `second_`

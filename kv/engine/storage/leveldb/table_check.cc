@@ -4,7 +4,6 @@
 #include <string_view>
 #include <vector>
 
-#include "kv/command/util/bytes.h"
 #include "kv/engine/storage/leveldb/compression.h"
 #include "kv/engine/storage/leveldb/leveldb_bytes.h"
 #include "kv/engine/storage/leveldb/manifest.h"
@@ -12,17 +11,16 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::uint64_t kTableBlockBytesMax = 256ull << 20;  // an index block of a huge table
-constexpr char kPlainBlock = 0, kSnappyBlock = 1;
-
-struct Handle {
-  std::uint64_t offset = 0;
-  std::uint64_t size = 0;
-  std::uint64_t end() const { return offset + size + kBlockTrailerBytes; }
-};
-
-bool take_handle(std::string_view& bytes, Handle* handle) {
-  return take_varint(bytes, &handle->offset) && take_varint(bytes, &handle->size);
+/// Returns the footer that LevelDB writes, which is padded with zeros.
+std::string footer_of(const TableFooter& footer) {
+  std::string bytes;
+  for (const BlockHandle& handle : {footer.metaindex, footer.index}) {
+    append_varint(bytes, handle.offset);
+    append_varint(bytes, handle.size);
+  }
+  bytes.resize(kFooterBytes);
+  store_le(kTableMagic, &bytes[kFooterBytes - sizeof kTableMagic]);
+  return bytes;
 }
 
 class TableCheck {
@@ -33,11 +31,12 @@ class TableCheck {
     const auto size = file_.size();
     if (!size) return read_fault(0, size.error());
     size_ = *size;
-    Handle metaindex, index;
-    if (!read_footer(&metaindex, &index)) return fault_;
-    std::vector<Handle> blocks;
+    TableFooter footer;
+    if (!read_footer(&footer)) return fault_;
+    const auto& [metaindex, index] = footer;
+    std::vector<BlockHandle> blocks;
     if (!read_handles(index, &blocks) || !read_handles(metaindex, &blocks)) return fault_;
-    for (const Handle& block : blocks) {
+    for (const BlockHandle& block : blocks) {
       std::string ignored;
       if (!read_block(block, &ignored)) return fault_;
     }
@@ -61,39 +60,29 @@ class TableCheck {
     return *got == size || wrong(offset + *got, "the file is shorter than it was");
   }
 
-  bool read_footer(Handle* metaindex, Handle* index) {
+  bool read_footer(TableFooter* parsed) {
     if (size_ < kFooterBytes) return wrong(0, "the file is too short for a table");
     const std::uint64_t at = size_ - kFooterBytes;
     std::string footer;
     if (!read(at, kFooterBytes, &footer)) return false;
-    ByteReader magic(std::string_view(footer).substr(kFooterBytes - 8));
-    std::string_view handles = std::string_view(footer).substr(0, kFooterBytes - 8);
-    if (magic.le<std::uint64_t>() != kTableMagic || !take_handle(handles, metaindex) ||
-        !take_handle(handles, index) || handles.find_first_not_of('\0') != std::string_view::npos) {
-      return wrong(at, "the footer is damaged");
-    }
+    const std::optional<TableFooter> handles = parse_footer(footer, at);
+    if (!handles || footer != footer_of(*handles)) return wrong(at, "the footer is damaged");
+    *parsed = *handles;
     return true;
   }
 
   /// Leaves the block as it is stored, followed by its type. Its checksum covers both.
-  bool read_block(const Handle& handle, std::string* content) {
-    if (handle.offset > size_ || handle.size > size_ - handle.offset || handle.end() > size_ ||
-        handle.size > kTableBlockBytesMax) {
-      return wrong(handle.offset, "a block reaches past the end of the file");
-    }
+  bool read_block(const BlockHandle& handle, std::string* content) {
     if (!read(handle.offset, handle.size + kBlockTrailerBytes, content)) return false;
     const std::string_view all = *content;
-    ByteReader check(all.substr(handle.size + 1));
-    if (check.le<std::uint32_t>() != masked_crc(all.substr(0, handle.size + 1))) {
-      return wrong(handle.offset, "a block's checksum does not hold");
-    }
+    if (!is_sound_block(all)) return wrong(handle.offset, "a block's checksum does not hold");
     if (all[handle.size] != kPlainBlock && all[handle.size] != kSnappyBlock)
       return wrong(handle.offset, "a block has an unknown kind of compression");
     content->resize(handle.size + 1);
     return true;
   }
 
-  bool read_uncompressed(const Handle& handle, std::string* content) {
+  bool read_uncompressed(const BlockHandle& handle, std::string* content) {
     if (!read_block(handle, content)) return false;
     const char type = content->back();
     content->pop_back();
@@ -105,38 +94,27 @@ class TableCheck {
   }
 
   /// The handles that the entries of an index block hold.
-  bool read_handles(const Handle& handle, std::vector<Handle>* blocks) {
+  bool read_handles(const BlockHandle& handle, std::vector<BlockHandle>* blocks) {
     std::string content;
     if (!read_uncompressed(handle, &content)) return false;
-    if (content.size() < 4) return wrong(handle.offset, "an index block is malformed");
-    const auto restarts =
-        ByteReader(std::string_view(content).substr(content.size() - 4)).le<std::uint32_t>();
-    if (restarts > (content.size() - 4) / 4) {
-      return wrong(handle.offset, "an index block is malformed");
-    }
-    std::string_view entries =
-        std::string_view(content).substr(0, content.size() - 4 - std::size_t{restarts} * 4);
-    while (!entries.empty()) {
-      std::uint64_t shared = 0, own = 0, length = 0;
-      Handle block;
-      const bool sized = take_varint(entries, &shared) && take_varint(entries, &own) &&
-                         take_varint(entries, &length) && own <= entries.size() &&
-                         length <= entries.size() - own;
-      if (!sized) return wrong(handle.offset, "an index block is malformed");
-      std::string_view value = entries.substr(own, length);
-      entries.remove_prefix(own + length);
-      if (!take_handle(value, &block)) return wrong(handle.offset, "an index block is malformed");
+    std::optional<std::string_view> entries = entries_of_block(content);
+    if (!entries) return wrong(handle.offset, "an index block is malformed");
+    while (!entries->empty()) {
+      BlockEntry entry;
+      BlockHandle block;
+      if (!take_block_entry(*entries, &entry) || !take_handle(entry.value, size_, &block))
+        return wrong(handle.offset, "an index block is malformed");
       blocks->push_back(block);
     }
     return true;
   }
 
   /// Blocks lie side by side from 0 to the footer: a byte between them is nobody's.
-  std::optional<FileFault> uncovered(std::vector<Handle> blocks) {
+  std::optional<FileFault> uncovered(std::vector<BlockHandle> blocks) {
     std::sort(blocks.begin(), blocks.end(),
-              [](const Handle& a, const Handle& b) { return a.offset < b.offset; });
+              [](const BlockHandle& a, const BlockHandle& b) { return a.offset < b.offset; });
     std::uint64_t at = 0;
-    for (const Handle& block : blocks) {
+    for (const BlockHandle& block : blocks) {
       if (block.offset != at) return FileFault{at, "no block covers these bytes"};
       at = block.end();
     }

@@ -7,7 +7,6 @@
 #include <memory>
 #include <utility>
 
-#include "kv/engine/storage/leveldb/block_cache.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
 
 namespace cairn::kv {
@@ -31,7 +30,6 @@ class ThrottledTable final : public LevelDbBase<leveldb::RandomAccessFile> {
   const std::unique_ptr<leveldb::RandomAccessFile> table_;
   const LevelDbEnv& env_;
   mutable std::atomic<std::uint64_t> reads_{0};
-  BlockCache::OpenTable blocks_;
 };
 
 }  // namespace cairn::kv

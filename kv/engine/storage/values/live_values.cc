@@ -1,13 +1,9 @@
 #include "kv/engine/storage/values/live_values.h"
 
-#include <leveldb/iterator.h>
-
 #include <algorithm>
-#include <memory>
 #include <string>
 #include <utility>
 
-#include "kv/engine/storage/leveldb/leveldb_slice.h"
 #include "kv/engine/storage/values/value_files.h"
 
 namespace cairn::kv {
@@ -51,31 +47,25 @@ class LiveValueWalker {
     count_work(entry_bytes(value.key, value.place));
     if (std::ranges::binary_search(walk_.dead, value.place.offset)) return true;
     std::optional<ValuePlace> place;
-    status_ = look_up_place(walk_.db, walk_.snapshot, value.key, &buffer_, &place);
+    status_ = look_up_place(walk_.records, value.key, &buffer_, &place);
     if (place == value.place) take_live(value, buffer_);
     return goes_on();
   }
 
   void walk_keys(const FileFault& cause) {
-    leveldb::ReadOptions options;
-    options.verify_checksums = true;
-    options.fill_cache = false;
-    options.snapshot = walk_.snapshot;
-    const std::unique_ptr<leveldb::Iterator> at(walk_.db.NewIterator(options));
-    for (at->SeekToFirst(); goes_on() && at->Valid(); at->Next()) {
-      const std::string_view key = view_of(at->key()), record = view_of(at->value());
+    const auto visit = [&](std::string_view key, std::string_view record) {
       count_work(key.size() + record.size());
-      if (!is_placed(key, record)) continue;
+      if (!is_placed(key, record)) return true;
       const ValuePlace place = place_in(record);
-      if (place.file != walk_.number || place.offset < walked_bytes_) continue;
-      // Stop at an error: LevelDB skips an unreadable block, and may then return deleted keys.
-      if (!at->status().ok()) break;
+      if (place.file != walk_.number || place.offset < walked_bytes_) return true;
       if (walk_.file == nullptr)
         needed_ = cause;
       else
         read_alone(key, record);
-    }
-    if (status_.ok()) status_ = at->status();
+      return goes_on();
+    };
+    const leveldb::Status walked = walk_.records.walk({}, visit);
+    if (status_.ok()) status_ = walked;
   }
 
   void read_alone(std::string_view key, std::string_view record) {

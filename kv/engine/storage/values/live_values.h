@@ -5,21 +5,19 @@
 // unreadable bytes, entry boundaries are unknown, so a scan of all keys finds those pointing there.
 #pragma once
 
-#include <leveldb/db.h>
-
 #include <cstdint>
 #include <functional>
 #include <optional>
 #include <string_view>
 #include <vector>
 
+#include "kv/engine/storage/values/stored_records.h"
 #include "kv/engine/storage/values/value_format.h"
 
 namespace cairn::kv {
 
 struct LiveValueWalk {
-  leveldb::DB& db;
-  const leveldb::Snapshot* snapshot = nullptr;
+  const StoredRecords& records;
   const wal::File* file = nullptr;  // null if the file is missing
   std::uint64_t number = 0, bytes = 0;
   /// Called with each verified live value and the record that points to it. An error ends the walk.
@@ -30,7 +28,7 @@ struct LiveValueWalk {
   std::vector<std::uint32_t> dead{};
 };
 
-/// Visits the file's live values, and returns any error of LevelDB or of `visit`. On success, all
+/// Visits the file's live values, and returns any error of `records` or of `visit`. On success, all
 /// live values have been visited if `*fault` is empty or marked `unneeded`.
 [[nodiscard]] leveldb::Status walk_live_values(const LiveValueWalk& walk,
                                                std::optional<FileFault>* fault);

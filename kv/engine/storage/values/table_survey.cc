@@ -4,7 +4,6 @@
 #include <cstddef>
 #include <utility>
 
-#include "kv/engine/storage/leveldb/leveldb_slice.h"
 #include "kv/engine/storage/values/value_format.h"
 
 namespace cairn::kv {
@@ -81,20 +80,23 @@ class TableSurveyor {
 
 }  // namespace
 
-/// Checks the status at each record, since LevelDB may return stale records after a damaged block.
-leveldb::Status survey_tables(leveldb::Iterator& at, std::string_view end, std::uint64_t bytes_max,
-                              const PlacementRule& rule, ValueReader& values, TableSurvey* survey) {
+leveldb::Status survey_tables(const StoredRecords& records, const KeyRange& keys,
+                              std::uint64_t bytes_max, const PlacementRule& rule,
+                              ValueReader& values, TableSurvey* survey) {
   TableSurveyor surveyor(rule, values, *survey);
-  for (; at.Valid() && at.status().ok() && view_of(at.key()) < end; at.Next()) {
+  leveldb::Status added;
+  const auto visit = [&](std::string_view key, std::string_view record) {
+    if (key >= keys.end) return false;
     if (survey->record_bytes + survey->bytes_to_tables >= bytes_max) {
-      survey->next = at.key().ToString();
-      break;
+      survey->next = key;
+      return false;
     }
-    if (auto status = surveyor.add(view_of(at.key()), view_of(at.value())); !status.ok())
-      return status;
-  }
+    added = surveyor.add(key, record);
+    return added.ok();
+  };
+  const leveldb::Status walked = records.walk(keys.start, visit);
   surveyor.finish();
-  return at.status();
+  return added.ok() ? walked : added;
 }
 
 }  // namespace cairn::kv

@@ -2,14 +2,14 @@
 // values that are not where the PlacementRule wants them.
 #pragma once
 
-#include <leveldb/iterator.h>
-
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "kv/command/util/range.h"
+#include "kv/engine/storage/values/stored_records.h"
 #include "kv/engine/storage/values/value_placement.h"
 #include "kv/engine/storage/values/value_reader.h"
 
@@ -28,9 +28,9 @@ struct TableSurvey {
   std::uint64_t bytes_to_files = 0, bytes_to_tables = 0;
 };
 
-/// Scans from `at` to `end`, or until the records, plus the values that should move into the
+/// Scans `keys` to their end, or until the records, plus the values that should move into the
 /// tables, reach `bytes_max`. The value files that the records point into must be pinned.
-[[nodiscard]] leveldb::Status survey_tables(leveldb::Iterator& at, std::string_view end,
+[[nodiscard]] leveldb::Status survey_tables(const StoredRecords& records, const KeyRange& keys,
                                             std::uint64_t bytes_max, const PlacementRule& rule,
                                             ValueReader& values, TableSurvey* survey);
 

@@ -1,7 +1,5 @@
 #include "kv/engine/storage/values/value_files.h"
 
-#include <leveldb/iterator.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -47,15 +45,6 @@ ValueFile decode_value_file(ByteReader& in) {
   return {in.le<std::uint64_t>(), in.le<std::uint64_t>(), in.le<std::uint64_t>()};
 }
 
-leveldb::ReadOptions checked_reads(const leveldb::Snapshot* snapshot) {
-  leveldb::ReadOptions options;
-  options.verify_checksums = true;
-  options.snapshot = snapshot;
-  // Only the scrub passes a snapshot. It reads everything, so it must not fill the block cache.
-  options.fill_cache = snapshot == nullptr;
-  return options;
-}
-
 bool add_listed(std::string_view key, std::string_view value, RecordedValueFiles& recorded) {
   ByteReader in(value);
   if (key == kNextValueFileKey) {
@@ -80,23 +69,23 @@ std::uint64_t live_bytes_in(const RecordedValueFiles& recorded) {
 
 }  // namespace
 
-leveldb::Status read_value_files(leveldb::DB& db, RecordedValueFiles* recorded) {
+leveldb::Status read_value_files(const StoredRecords& records, RecordedValueFiles* recorded) {
   std::string ignored;
-  const leveldb::Status any = db.Get(checked_reads(nullptr), slice(kNextValueFileKey), &ignored);
+  const leveldb::Status any = records.get(kNextValueFileKey, &ignored);
   if (!any.ok()) return any.IsNotFound() ? leveldb::Status() : any;
-  const std::unique_ptr<leveldb::Iterator> at(db.NewIterator(checked_reads(nullptr)));
-  for (at->Seek(slice(kValueFileKeys)); at->Valid() && at->status().ok(); at->Next()) {
-    if (!add_listed(view_of(at->key()), view_of(at->value()), *recorded)) break;
-    if (view_of(at->key()) == kNextValueFileKey) return {};
-  }
-  if (!at->status().ok()) return at->status();
+  bool is_whole = false;
+  const auto visit = [&](std::string_view key, std::string_view value) {
+    if (!add_listed(key, value, *recorded)) return false;
+    is_whole = key == kNextValueFileKey;
+    return !is_whole;
+  };
+  if (auto status = records.walk(kValueFileKeys, visit); !status.ok() || is_whole) return status;
   return leveldb::Status::Corruption("the list of value files is damaged");
 }
 
-leveldb::Status look_up_place(leveldb::DB& db, const leveldb::Snapshot* snapshot,
-                              std::string_view key, std::string* record,
-                              std::optional<ValuePlace>* place) {
-  const leveldb::Status status = db.Get(checked_reads(snapshot), slice(key), record);
+leveldb::Status look_up_place(const StoredRecords& records, std::string_view key,
+                              std::string* record, std::optional<ValuePlace>* place) {
+  const leveldb::Status status = records.get(key, record);
   *place = status.ok() && is_placed(*record) ? std::optional(place_in(*record)) : std::nullopt;
   return status.IsNotFound() ? leveldb::Status() : status;
 }
@@ -115,8 +104,8 @@ ValueFiles::ValueFiles(wal::FileSystem& files, std::string directory, LevelDbEnv
                                                   : std::numeric_limits<std::uint64_t>::max()) {}
 
 /// Runs before any other thread uses the files.
-leveldb::Status ValueFiles::open(leveldb::DB& db) CAIRN_NO_LOCK_CHECK {
-  if (auto status = read_value_files(db, &recorded_); !status.ok()) return status;
+leveldb::Status ValueFiles::open(const StoredRecords& records) CAIRN_NO_LOCK_CHECK {
+  if (auto status = read_value_files(records, &recorded_); !status.ok()) return status;
   empty_ = recorded_.files.empty();
   for (const auto& [number, file] : recorded_.files) {
     smallest_ = std::min(smallest_, file.threshold);
@@ -127,7 +116,7 @@ leveldb::Status ValueFiles::open(leveldb::DB& db) CAIRN_NO_LOCK_CHECK {
     std::uint64_t bytes = 0;
     leveldb::Status status = env_.GetFileSize(path, &bytes);
     if (status.IsNotFound() || (status.ok() && bytes < file.bytes))
-      if (const auto fault = check(db, nullptr, number); fault && fault->unneeded) continue;
+      if (const auto fault = check(records, number); fault && fault->unneeded) continue;
     if (status.IsNotFound()) return leveldb::Status::Corruption(path, "the file is missing");
     if (!status.ok()) return status;
     if (bytes != file.bytes)
@@ -311,7 +300,7 @@ void ValueFiles::record_changes(leveldb::WriteBatch& batch) {
   put_number(kNextValueFileKey, recorded_.next_number);
 }
 
-void ValueFiles::end_move() {
+void ValueFiles::end_flush() {
   const std::lock_guard lock(mutex_);
   CAIRN_INVARIANT(changed_files_.empty(), "a flush records all its changes to the value files");
   CAIRN_INVARIANT(totals_.live_bytes == live_bytes_in(recorded_),
@@ -428,10 +417,9 @@ bool ValueFiles::has_marked() const {
          });
 }
 
-std::optional<FileFault> ValueFiles::check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
-                                           std::uint64_t file) {
+std::optional<FileFault> ValueFiles::check(const StoredRecords& records, std::uint64_t file) {
   std::string record;
-  leveldb::Status status = db.Get(checked_reads(snapshot), value_file_key(file), &record);
+  leveldb::Status status = records.get(value_file_key(file), &record);
   if (status.IsNotFound()) return std::nullopt;
   if (!status.ok()) return FileFault{0, status.ToString(), true};
   ByteReader in(record);
@@ -445,8 +433,8 @@ std::optional<FileFault> ValueFiles::check(leveldb::DB& db, const leveldb::Snaps
     return leveldb::Status();
   };
   std::optional<FileFault> fault;
-  status = walk_live_values(
-      {db, snapshot, opened ? opened->get() : nullptr, file, listed.bytes, count}, &fault);
+  status = walk_live_values({records, opened ? opened->get() : nullptr, file, listed.bytes, count},
+                            &fault);
   if (!status.ok()) return FileFault{0, status.ToString(), true};
   if (fault && fault->unneeded) note_unneeded(file, *fault);
   if (fault) return fault;

@@ -25,6 +25,7 @@
 
 #include "kv/engine/storage/common/types.h"
 #include "kv/engine/storage/leveldb/leveldb_env.h"
+#include "kv/engine/storage/values/stored_records.h"
 #include "kv/engine/storage/values/value_format.h"
 #include "kv/engine/storage/values/value_reader.h"
 #include "wal/port/mutex.h"
@@ -46,12 +47,12 @@ struct RecordedValueFiles {
   std::map<std::string, std::uint64_t, std::less<>> live_bytes;  // by the prefix of a generation
   std::uint64_t next_number = 1;
 };
-[[nodiscard]] leveldb::Status read_value_files(leveldb::DB& db, RecordedValueFiles* recorded);
+[[nodiscard]] leveldb::Status read_value_files(const StoredRecords& records,
+                                               RecordedValueFiles* recorded);
 
-/// Reads an item's record from LevelDB, and sets `*place` if the record points into a value file.
-[[nodiscard]] leveldb::Status look_up_place(leveldb::DB& db, const leveldb::Snapshot* snapshot,
-                                            std::string_view key, std::string* record,
-                                            std::optional<ValuePlace>* place);
+/// Reads an item's record, and sets `*place` if the record points into a value file.
+[[nodiscard]] leveldb::Status look_up_place(const StoredRecords& records, std::string_view key,
+                                            std::string* record, std::optional<ValuePlace>* place);
 
 /// Tracks the value files and their live bytes. It is thread-safe, except where noted.
 class ValueFiles {
@@ -60,7 +61,7 @@ class ValueFiles {
              const EngineOptions& options);
 
   /// Loads the list of value files, and checks that they exist. Call it before any other function.
-  [[nodiscard]] leveldb::Status open(leveldb::DB& db);
+  [[nodiscard]] leveldb::Status open(const StoredRecords& records);
   /// Removes unlisted value files that a crash left. Call it once the database has proved sound.
   void remove_unrecorded();
   [[nodiscard]] ValueReader& reader() { return reader_; }
@@ -92,7 +93,8 @@ class ValueFiles {
   void drop(std::uint64_t file);
   /// Adds to `batch` the changes to the list of value files since the last call.
   void record_changes(leveldb::WriteBatch& batch);
-  void end_move();
+  /// Call it once the flush's tables are durable, since readers use the earlier ones until then.
+  void end_flush();
 
   // --- collection
   /// Sets whether garbage collection may copy live values. If not, a flush drops only wholly dead
@@ -114,11 +116,10 @@ class ValueFiles {
     return copies_allowed_ ? pending_.load() : 0;
   }
 
-  /// Checks every byte of a file, and its count of live bytes against the pointers in `snapshot`,
+  /// Checks every byte of a file, and its count of live bytes against the pointers in `records`,
   /// whose files must be pinned. A wrong count is no fault: the file is collected, which removes
   /// the error.
-  [[nodiscard]] std::optional<FileFault> check(leveldb::DB& db, const leveldb::Snapshot* snapshot,
-                                               std::uint64_t file);
+  [[nodiscard]] std::optional<FileFault> check(const StoredRecords& records, std::uint64_t file);
   /// Marks a file for collection because it has damage that affects no live value.
   void note_unneeded(std::uint64_t file, const FileFault& fault);
   /// Returns and clears the descriptions of the damage passed to note_unneeded(), one per file.

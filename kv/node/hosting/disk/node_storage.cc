@@ -18,7 +18,8 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::uint64_t kRecordCacheMax = 64u << 20;
+constexpr std::uint64_t kRecordCacheMax = 64u << 20, kHistoryCacheMax = 128u << 20;
+constexpr std::uint64_t kUncommittedMax = 24u << 20;
 /// The pause after writing each MiB of a spare segment. At this pace the segment is complete before
 /// a log that grows by 60 MB/s needs it.
 constexpr Micros kSpareRest = std::chrono::milliseconds{8};
@@ -36,6 +37,21 @@ std::string newer_command_text(std::uint32_t level_limit) {
     return "the log holds a command of a newer version: upgrade this node";
   return "the log holds a command above feature level " + std::to_string(level_limit) +
          ": a level cannot be lowered, so raise or remove --feature-level";
+}
+
+/// The shares sum to `memory_bytes`: the tables get what the other parts leave. The last two of
+/// those are set by the event log and the write pacer.
+void divide_memory(const Options& options, EngineOptions& engine) {
+  const std::uint64_t memory = options.memory_bytes;
+  engine.write_buffer_bytes = write_buffer_bytes(options);
+  engine.record_cache_bytes = std::min(memory / 32 * 3, kRecordCacheMax);
+  engine.history_cache_bytes = std::min(memory / 16, kHistoryCacheMax);
+  engine.metadata_table_bytes = memory / 8;  // Its filter takes a quarter as much again.
+  const std::uint64_t taken = 2 * engine.write_buffer_bytes + engine.record_cache_bytes +
+                              engine.history_cache_bytes + engine.metadata_table_bytes / 4 * 5 +
+                              std::min(memory / 32, kEventMemoryMax) +
+                              std::min(memory / 8, kUncommittedMax);
+  engine.block_cache_bytes = memory - std::min(memory, taken);
 }
 
 }  // namespace
@@ -143,13 +159,11 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   const Options& options = runtime_.options();
   std::string detail;
   EngineOptions engine_options;
-  engine_options.write_buffer_bytes = write_buffer_bytes(options);
-  engine_options.block_cache_bytes = options.memory_bytes / 4;
-  engine_options.record_cache_bytes = std::min(options.memory_bytes / 4, kRecordCacheMax);
-  engine_options.metadata_table_bytes = options.memory_bytes / 8;
+  divide_memory(options, engine_options);
   // Value files get a quarter of the descriptors, plus those that the tables lack memory to use.
-  engine_options.open_files_max = open_tables_within(
-      options.memory_bytes / 2, seams.table_descriptors / 4 * 3, engine_options.write_buffer_bytes);
+  engine_options.open_files_max =
+      open_tables_within(engine_options.block_cache_bytes, seams.table_descriptors / 4 * 3,
+                         engine_options.write_buffer_bytes);
   engine_options.open_value_files_max = static_cast<int>(
       seams.table_descriptors - static_cast<std::size_t>(engine_options.open_files_max));
   engine_options.value_file_threshold = options.value_file_threshold;

@@ -79,11 +79,9 @@ void GarbageManager::step() {
   if (!life_.running() || life_.withdrawn() || !storage_.has_engine()) return;
   const bool calm = is_calm();
   Database& database = storage_.engine().database();
-  if (disk_.low() && disk_.lets_flush() && database.can_compact() &&
-      database.flusher().has_obsolete_tables()) {
-    // LevelDB removes the tables that a reader has let go only after its next flush or compaction.
+  if (disk_.low() && database.has_released_tables()) {
     run([](Database& same) {
-      same.flusher().run_round();
+      same.remove_released_tables();
       return false;
     });
   } else if (disk_.low() && !disk_.lets_merge()) {
