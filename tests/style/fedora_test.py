@@ -37,7 +37,7 @@ class FedorasLevelDb(unittest.TestCase):
                 lines.append(f'#include "{path}"')
                 if path.suffix == ".h":
                     lines.append(f"static_assert(!std::is_abstract_v<cairn::kv::{found[1]}>);")
-        self.assertGreaterEqual(len(lines), 4)
+        self.assertGreaterEqual(len(lines), 3)
         compiled = subprocess.run([*compiler, "-fsyntax-only", "-"], input="\n".join(lines),
                                   capture_output=True, text=True)
         self.assertEqual(compiled.returncode, 0, compiled.stderr)

@@ -102,7 +102,7 @@ TEST_F(CachedBlocks, MoreTablesThanMayBeOpen_AreClosedAndOpenedAgain) {
   }
 }
 
-TEST_F(ReplacedTables, StayForACursor_EvenIfTheyAreNotOpen_ButNotForAMoment) {
+TEST_F(ReplacedTables, StayForACursor_ButNotForAMoment) {
   const auto tables = [this] { return std::ranges::count_if(*disk_->list("d"), is_table); };
   const auto rewrite = [this](char mark) {
     RecordBatch batch;

@@ -1,7 +1,6 @@
 // LevelDB as the database uses it: its writes pass the DeletionGuard, and it can be opened again
 // with other options, once, while other threads use it. LevelDB fixes its compression when it is
-// opened, but a node may only begin to compress when its cluster reaches the feature level for
-// that.
+// opened, but a node may compress only once its cluster has reached the feature level for it.
 //
 // The second instance is opened beside the first, which then becomes read-only and is closed.
 // Readers need neither, so they do not wait for the reopening, and they go on if it fails.

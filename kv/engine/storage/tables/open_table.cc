@@ -16,12 +16,14 @@ constexpr std::size_t kBytesAheadMax = 32U << 10;
 /// A walk reads its first blocks one by one, since most walks are short.
 constexpr std::size_t kMissesWithoutReadAhead = 2;
 /// Open tables get this much however small the cache is, or each get would reopen them.
-constexpr std::size_t kOpenTableBytesMin = 1U << 20;
+constexpr std::size_t kOpenTablesBytesMin = 1U << 20;
+/// What an open table takes besides its index. A simulated run must not depend on a sizeof.
+constexpr std::size_t kOpenTableBytes = 512;
 
 }  // namespace
 
 ClockCache::Limits TableContext::table_limits() const {
-  return {std::max(limits.bytes / 8 * 7, kOpenTableBytesMin), limits.entries};
+  return {std::max(limits.bytes / 8 * 7, kOpenTablesBytesMin), limits.entries};
 }
 
 ClockCache::Limits TableContext::block_limits() const {
@@ -51,7 +53,7 @@ leveldb::Status OpenTable::open(TableContext& context, const ListedTable& listed
   // As in LevelDB, a table whose filter is damaged serves without it. The scrub finds the damage.
   if (auto status = table->read_filter(footer->metaindex); !status.ok() && !status.IsCorruption())
     return status;
-  table->bytes_ = sizeof(OpenTable) + table->index_.bytes() + table->filters_.size() +
+  table->bytes_ = kOpenTableBytes + table->index_.bytes() + table->filters_.size() +
                   table->blocks() * sizeof(BlockSlot);
   *opened = std::move(table);
   return {};
