@@ -43,7 +43,7 @@ class MetadataTable {
   };
 
   /// `secret`: of this process alone, never the same again. Once the entries have filled
-  /// `bytes_max`, the filter of evicted names takes half as much again.
+  /// `bytes_max`, the filter of evicted names takes a quarter as much again.
   MetadataTable(std::size_t bytes_max, const HashKey& secret);
   MetadataTable(const MetadataTable&) = delete;
   MetadataTable& operator=(const MetadataTable&) = delete;

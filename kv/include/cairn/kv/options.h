@@ -127,10 +127,9 @@ struct Options {
   /// Largest segment of the log. A new log begins with two files of a 64th of it, or without peers
   /// of a 1024th (64 KiB at least); they grow as it holds more.
   std::uint64_t segment_bytes = 64ull << 20;
-  /// Memory for queues, caches and memtables. A quarter of it holds blocks of the database's
-  /// tables, and another, up to 64 MiB, records that were read. The page cache has the rest. It
-  /// sizes each of these parts and is no limit on the process: requests in progress and the log's
-  /// buffers come on top.
+  /// Memory for caches and write buffers, which divide it among themselves. It is no limit on the
+  /// process: requests in progress, the log's buffers and a flush's copy of its records come on
+  /// top. The page cache has the rest.
   std::uint64_t memory_bytes = 256ull << 20;
   /// Bytes a second of the log and of the database's tables that are read again to find rot before
   /// they are needed. 0: none.
