@@ -89,13 +89,15 @@ run_tests() {
   return $status
 }
 
-# The last lines that each failed test has printed, from CTest's log.
+# The first failed assertion and the last lines of each failed test, from CTest's log.
 failed_outputs() {
-  awk '/^[0-9]+\/[0-9]+ Test: / { name = $3; count = 0 }
+  awk '/^[0-9]+\/[0-9]+ Test: / { name = $3; count = first = 0 }
        { lines[++count] = $0 }
+       /: Failure$/ && !first { first = count }
        /^<end of output>/ { end = count }
        /^Test Failed\./ {
-         print "--- the last lines of " name
+         print "--- from the output of " name
+         for (i = first; first && i < first + 8 && i < end - 20; ++i) print lines[i]
          for (i = (end > 20 ? end - 20 : 1); i < end; ++i) print lines[i]
        }' "$1"
 }

@@ -288,12 +288,14 @@ TEST_F(DoorTest, ClientThatStopsReading_IsClosed_WhenItKeepsOthersFromBeingServe
   ASSERT_TRUE(store.put("k", std::string(1u << 20, 'v')));
   RawClient stalled = dial(), other = dial();
   ASSERT_TRUE(stalled.hello() && other.hello());
-  for (std::uint64_t id = 1; id <= 100; ++id) {  // far more than the kernel's buffers hold
-    stalled.ask({id, 5000, Get{"k"}});
-    ASSERT_TRUE(store.put("pace", "v"));
-  }
-  ASSERT_TRUE(eventually(store, [&] { return refused("answers not taken in time") == 1; }));
-  other.ask({1, 5000, Get{"pace"}});
+  ASSERT_TRUE(store.put("small", "v"));
+  // It keeps asking, since the kernel's buffers may grow and bring the port below its budget again.
+  std::uint64_t id = 0;
+  ASSERT_TRUE(eventually(store, [&] {
+    stalled.ask({++id, 5000, Get{"k"}});
+    return refused("answers not taken in time") == 1;
+  }));
+  other.ask({1, 5000, Get{"small"}});
   EXPECT_TRUE(std::holds_alternative<ReadResult>(other.answer().value().body));
 }
 
