@@ -273,7 +273,7 @@ class FullStop(unittest.TestCase):
         for number in range(30):
             cluster.nodes[number % 3].write(f"plain/{number}", b"v" * 100 * number)
         once = node.put("once", b"1", **{"Idempotency-Key": "first"}).json()["revision"]
-        items = {key: item["value"] for key, item in read_all(node, "&prefix=plain/").items()}
+        items = read_all(node, "&prefix=plain/")
         admin, ann = ({}, {}) if release == FIRST else (
             {"Authorization": f"Bearer {token}"} for token in fill_tables(node))
         self.upgrade(cluster)
