@@ -100,10 +100,14 @@ leveldb::Status TableCatalog::apply(std::string_view edit, bool is_first) {
   }
   std::shared_ptr<const TableSet> set = set_of(live);
   if (!set) return leveldb::Status::Corruption("the tables of a level overlap");
-  // Opening the new tables here spares readers the delay. They report any error when they try
-  // again.
-  if (TablePtr opened; !is_first)
-    for (const auto& [number, added] : changes->added) (void)live[number].file->open(&opened);
+  // Opening the new tables here spares readers the delay. A shortage of descriptors fails this
+  // work like any other of LevelDB's, while damage is left to those who read the table.
+  if (!is_first) {
+    for (const auto& [number, added] : changes->added) {
+      TablePtr opened;
+      if (auto status = live[number].file->open(&opened); status.IsIOError()) return status;
+    }
+  }
   const std::lock_guard lock(mutex_);  // The replaced tables are closed after it is released.
   for (const auto& [number, added] : changes->added) named_[number] = live[number].file;
   current_.swap(set);
