@@ -352,16 +352,15 @@ ClusterMap report_map(const Services& parts) {
   map.cluster_id = record.cluster_id;
   map.epoch = record.epoch;
   map.partition_map = parts.routes.map();
-  if (parts.routes.epoch() != PartitionMap::kFoundingEpoch)
-    for (const ClusterNode& node : record.nodes) {
-      const auto facts = parts.links.all().find(node.id);
-      std::string address;
-      if (node.id == parts.runtime.self())
-        address = parts.runtime.options().client;
-      else if (facts != parts.links.all().end())
-        address = facts->second.client;
-      if (!address.empty()) map.doors.push_back({node.id, std::move(address)});
-    }
+  for (const ClusterNode& node : record.nodes) {
+    const auto facts = parts.links.all().find(node.id);
+    std::string address;
+    if (node.id == parts.runtime.self())
+      address = parts.runtime.options().client;
+    else if (facts != parts.links.all().end())
+      address = facts->second.client;
+    if (!address.empty()) map.doors.push_back({node.id, std::move(address)});
+  }
   map.partitions.reserve(parts.routes.partitions());
   for (std::uint32_t p = 0; p < parts.routes.partitions(); ++p) {
     const raft::GroupId group = parts.routes.map().group_of_partition(p);

@@ -23,7 +23,7 @@ TEST_F(ClientTest, AdminCalls_ReachTheCluster_AndTheNodeThatTheyName) {
   EXPECT_FALSE(client.change_members({.remove = {3}, .dry_run = true}).value().groups.empty());
   const MemberChange oversized{.add = {{4, std::string(70'000, 'a') + ":1"}}};
   EXPECT_EQ(client.change_members(oversized).error().detail,
-            "the change names too many nodes or too long an address");
+            "node 4: its peer address must be host:port");
   for (const std::uint64_t node : {1, 2, 3}) {
     EXPECT_TRUE(client.ask(CompactRequest{.node = node}));
     EXPECT_EQ(client.ask(DrainRequest{.node = node}).value().node, node);
