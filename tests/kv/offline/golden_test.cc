@@ -461,9 +461,11 @@ TEST(Golden, NewerIdentity_IsRefusedAndSaysSo) {
 // Version 1 did not note that there is a log: a database that was never flushed tells of it.
 TEST(Golden, IdentityOfVersion1_WhoseLogIsGone_IsNoFreshStart) {
   Story story(4, 1);
+  story.world.offer_level(1, kFirstLevel);
   ASSERT_TRUE(story.up());
   ASSERT_TRUE(story.put(1, "k", "v"));
   story.world.crash(1, CrashKind::kPower);
+  story.world.offer_level(1, kNewestLevel);
   Image image = story.world.disk(1).image();
   std::string& identity = image.files.at("node/identity");
   identity.pop_back();

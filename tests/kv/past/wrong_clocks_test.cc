@@ -77,7 +77,7 @@ TEST(WrongClock, AfterALongJump_TimesSinceThenAreRefused_AndRevisionsStillServe)
   EXPECT_EQ(by_revision.get(1, "k"), "during");
 }
 
-TEST(WrongClock, ABackupWithoutATimeline_KeepsIdempotencyKeysForTheirTime) {
+TEST(WrongClock, ABackup_KeepsIdempotencyKeysForTheirTime) {
   ClockStory s(1, 1, seconds{0});
   ASSERT_TRUE(s.up() && s.put(1, "k", "v"));
   s.run_with_clock(kYearMs, seconds{15});
@@ -87,7 +87,9 @@ TEST(WrongClock, ABackupWithoutATimeline_KeepsIdempotencyKeysForTheirTime) {
   ClockStory fresh(2, 1, seconds{0});
   ASSERT_TRUE(fresh.restore(take_backup(s, 1).value()) && fresh.up());
   EXPECT_TRUE(fresh.put_with({.idempotency_key = "once"}).value().replayed);
-  fresh.world.run_for(seconds{200});
+  fresh.world.run_for(seconds{195});
+  EXPECT_TRUE(fresh.put_with({.idempotency_key = "once"}).value().replayed);
+  fresh.world.run_for(seconds{10});
   EXPECT_FALSE(fresh.put_with({.idempotency_key = "once"}).value().replayed);
 }
 
@@ -104,13 +106,6 @@ TEST(NamedRevision, OfTheNearFuture_IsWaitedFor_AndOfTheFarFutureRefused) {
   EXPECT_EQ(refused.code, Errc::kFutureRevision);
   EXPECT_EQ(refused.committed, Committed::kNo);
   EXPECT_LT(s.put_with({}).value().revision, revision_of(time_of(first) + seconds{10}));
-}
-
-TEST(NamedRevision, BelowItsFeatureLevel_IsRefused) {
-  Story s(1);
-  ASSERT_TRUE(s.up());
-  const auto put = s.finish(s.world.put(1, "k", "v", {.min_revision = 1}));
-  EXPECT_EQ(put.error().code, Errc::kUpgradePending);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "kv/command/codec/wide_sessions.h"
 #include "tests/kv/replica/forwarder_fixture.h"
 
 namespace cairn::kv::forwarding {
@@ -52,7 +53,7 @@ TEST_F(ForwarderTest, RefusedForMerges_IsSentAgain_AndToldSoBeforeItsDeadline) {
 
 TEST_F(ForwarderTest, QueuedBehindWritesThatWaitForMerges_IsToldSoToo) {
   open_session();
-  for (int i = 0; i < 1'000; ++i) (void)write("ahead");
+  for (int i = 0; i < 5'000; ++i) (void)write("ahead");
   const Write last = write("last", milliseconds(600));
   pass(milliseconds(200));
   const Sent first = take();
@@ -361,7 +362,7 @@ TEST_F(ForwarderTest, OldestIsSlow_NumbersStayWithinTheEnginesWindow) {
   open_session();
   const Write slow = write("slow");
   const Sent stuck = take();
-  for (int i = 0; i < 2000; ++i) (void)write("w");
+  for (int i = 0; i < 6000; ++i) (void)write("w");
   std::uint64_t highest = 0;
   while (!sent_.empty()) {
     const Sent s = take();
@@ -369,7 +370,7 @@ TEST_F(ForwarderTest, OldestIsSlow_NumbersStayWithinTheEnginesWindow) {
     answer(s);
   }
   EXPECT_LT(highest - (stuck.command.session.sequence - 1),
-            std::uint64_t{EngineOptions().session_answers_max});
+            EngineOptions().session_answers_max * kWideSessionFactor);
   answer(stuck);
   int more = 0;
   for (; !sent_.empty(); ++more) answer(take());

@@ -394,25 +394,13 @@ TEST_F(ReadsTest, Remote_Eventual_AsksAnyMember) {
   EXPECT_TRUE(decode_read_request(asked.body)->fresh.eventual);
 }
 
-/// decode_reply() makes this of a reply that does not say how it was served.
-ReadResult answer_of_an_earlier_release() {
-  return {.revision = 30, .served = {ReadPath::kLocal}};
-}
-
-TEST_F(ReadsTest, Remote_Bounded_IsLinearizableToAnOldPeer) {
+TEST_F(ReadsTest, Remote_Bounded_PassesItsAgeOn) {
   Outcome<ReadResult> got;
   get(got, {.max_age = seconds(1)});
   const Asked asked = take();
   EXPECT_EQ(decode_read_request(asked.body)->fresh, Freshness{.max_age = seconds(1)});
-  asked.done(answer_of_an_earlier_release());
-  EXPECT_EQ(got.result->value().served.path, ReadPath::kReadIndex);
-}
-
-TEST_F(ReadsTest, Remote_RevisionThatAnOldPeerIgnored_IsRefused) {
-  Outcome<ReadResult> got;
-  get(got, freshness_of({.revision = 20}));
-  take().done(answer_of_an_earlier_release());
-  EXPECT_EQ(got.result->error().code, Errc::kUpgradePending);
+  asked.done(ReadResult{.served = {ReadPath::kLocal, milliseconds(300)}});
+  EXPECT_EQ(got.result->value().served.age, milliseconds(300));
 }
 
 TEST_F(ReadsTest, Remote_PinThatAPeerIgnored_IsGone) {

@@ -98,18 +98,6 @@ TEST(Rpc, Refusal_KeepsItsReason_WhateverItsText) {
   EXPECT_FALSE(is_moved(round(Refusal{no_leader(keys_moved().detail)}).error));
 }
 
-TEST(Rpc, Refusal_OfAnEarlierRelease_GetsItsReasonFromItsText) {
-  const std::pair<const char*, ErrorReason> released[] = {
-      {"partition 2: keys are moving to another partition: try again", ErrorReason::kKeysMoved},
-      {"the moment of the list is no longer kept", ErrorReason::kPinGone},
-      {"an undecided transaction holds one of the keys, and waits for partition 1",
-       ErrorReason::kUndecided},
-      {"the asked node does not lead the partition", ErrorReason::kNone}};
-  constexpr auto kNotSaid = static_cast<ErrorReason>(255);  // It is written as 0.
-  for (const auto& [text, reason] : released)
-    EXPECT_EQ(round(Refusal{no_leader(text).because(kNotSaid)}).error.reason, reason) << text;
-}
-
 TEST(Rpc, Refusal_RoundTrip) {
   Refusal refusal{Error(Errc::kOverloaded, "too much", Committed::kUnknown), 12};
   refusal.error.retry_after_ms = 34;

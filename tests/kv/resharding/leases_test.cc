@@ -302,6 +302,7 @@ TEST(MovingLocksTest, WaitersAtAnyNode_KeepTheirOrder_AndAreServedPromptly) {
   std::uint32_t count = 1;
   for (const auto& waiter : waiters) {
     ASSERT_TRUE(s.reshard(count = 3 - count));
+    s.world.run_for(seconds{2});  // A replica that is moved away hears of no release.
     EXPECT_FALSE(waiter->done());
     ASSERT_TRUE(s.release(s.moving, token));
     const Time released = s.world.now();

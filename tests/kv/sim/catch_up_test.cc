@@ -241,7 +241,7 @@ struct SlowReturn : Absence {
   }
   SlowReturn() : Absence(small_buffer, kDiskBytes, kFastTables) {
     begin_snapshot(3);
-    world.merges(absent).set_rate(350'000);
+    world.merges(absent).set_rate(300'000);
     keys = 10'000;
     write_steadily();
   }

@@ -135,7 +135,8 @@ class BallastStory : public Story {
  public:
   static constexpr NodeId kSmall = 3;
 
-  BallastStory(std::uint64_t seed, std::uint64_t memory) : Story(with_memory(seed, memory)) {
+  BallastStory(std::uint64_t seed, std::uint64_t memory, bool in_tables = false)
+      : Story(with_memory(seed, memory, in_tables)) {
     world.set_disk_size(kSmall, 64u << 20);
     up();
     for (int i = 0; i < 50; ++i) add_ballast();
@@ -159,9 +160,10 @@ class BallastStory : public Story {
   }
 
  private:
-  static WorldOptions with_memory(std::uint64_t seed, std::uint64_t memory) {
-    WorldOptions o = options(seed, 3, [memory](Options& node) {
+  static WorldOptions with_memory(std::uint64_t seed, std::uint64_t memory, bool in_tables) {
+    WorldOptions o = options(seed, 3, [=](Options& node) {
       node.memory_bytes = memory;
+      if (in_tables) node.value_file_threshold = 0;
       node.watch_bytes_max = 0;  // Events would give way first.
     });
     o.unchecked_options = true;
@@ -183,7 +185,7 @@ TEST(SimFullDisk, NoRoomToMergeTables_TheLogGivesItsRoomBack) {
 
 TEST(SimFullDisk, MergeOfTablesTakesTheLastByte_TheLogGivesItsRoomBack) {
   for (const std::uint64_t seed : seeds(1)) {
-    BallastStory story(seed, 512u << 10);
+    BallastStory story(seed, 512u << 10, /*in_tables=*/true);
     story.leave_room(1u << 20);
     Node& small = story.world.node(BallastStory::kSmall);
     for (int i = 0; i < 20 && !small.engine()->metrics().failed; ++i) story.add_ballast();

@@ -46,6 +46,7 @@ class LostLog : public DamageStory {
   }
   /// Node 1 has a quota, which the free space does not show, and nothing is left to copy.
   void empty_log_and_fail_flush() {
+    world.run_for(seconds{1});  // A new cluster's own first entries would fail before the flush.
     for (const std::string& path : files(1, "wal/wal-")) world.disk(1).resize_file(path, 0);
     world.disk(1).set_capacity(1);
     world.run_for(seconds{5});

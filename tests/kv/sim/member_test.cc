@@ -23,10 +23,11 @@ TEST(SimMembers, FourthNode_IsAdded_AndHoldsWhatItShall) {
     const auto reasons = story.world.node(four).not_ready_reasons();
     ASSERT_EQ(reasons.size(), 1u);
     EXPECT_NE(reasons[0].find("kvctl member add 4=127.0.0.1:9004"), std::string::npos);
+    const std::uint64_t epoch = story.world.node(2).cluster().epoch;
     const auto plan = story.change(2, adding(four));
     ASSERT_TRUE(plan) << plan.error().message();
-    EXPECT_EQ(plan->change, 2u);
-    ASSERT_TRUE(story.settled(3));
+    EXPECT_EQ(plan->change, epoch + 1);
+    ASSERT_TRUE(story.settled(epoch + 2));
     ASSERT_TRUE(story.ready());
     EXPECT_EQ(story.membership(1, four), "active");
     EXPECT_FALSE(story.world.node(four).groups().empty());
@@ -88,6 +89,7 @@ TEST(SimMembers, ReplicaGoes_NodeRestarts_ReplicaComesBack_InTheTermThatItKnew) 
   const auto held = [&](NodeId id) { return story.world.node(id).groups().size(); };
   ASSERT_TRUE(story.up());
   story.put_many(1, 0, 20);
+  story.world.run_for(seconds{5});  // The replicas of a new cluster are evened out.
   const std::size_t before = held(4);
   const NodeId five = story.world.add_node();
   ASSERT_TRUE(story.world.start(five));

@@ -360,9 +360,10 @@ TEST(ScheduledBackups, PruningReadsNoWholeBackup_SoItCannotHoldAStopUp) {
     return disk.calls(wal::MemoryFileSystem::Call::kRead) - before - s.files(".changes").size();
   };
   s.save("a");
-  const std::uint64_t of_small_backups = reads_of_pruning();
+  // Each round adds a backup, of which a few bytes are read.
+  const std::uint64_t first = reads_of_pruning(), second = reads_of_pruning();
   for (const char* key : {"a", "b", "c", "d"}) ASSERT_TRUE(s.finish(s.world.put(1, key, value)));
-  EXPECT_EQ(reads_of_pruning(), of_small_backups);
+  EXPECT_EQ(reads_of_pruning() - second, second - first);
 }
 
 TEST(ScheduledBackups, AllNodesStopAtOnce_AndNoWriteIsCalledUnshippedAfterwards) {

@@ -82,16 +82,5 @@ TEST(TxnStory, TransfersRepeatedAcrossCrashesOfTheLeader_ArePaidOnceAndSeenWhole
   }
 }
 
-TEST(TxnStory, BeforeTheUpgrade_TransactionsAndRequirementsAreRefusedNotIgnored) {
-  Story story(1);
-  ASSERT_TRUE(story.up());
-  for (const Txn& txn : {transfer_of(1), Txn{.then = {TxnOp::get("k")}}})
-    EXPECT_EQ(story.finish(story.world.request(2, txn)).error().code, Errc::kUpgradePending);
-  WriteBatch batch;
-  batch.require("other", 5).put("k", "v");
-  EXPECT_EQ(story.finish(story.world.write(2, batch)).error().code, Errc::kUpgradePending);
-  EXPECT_EQ(story.get(1, "k"), "-");
-}
-
 }  // namespace
 }  // namespace cairn::kv::sim

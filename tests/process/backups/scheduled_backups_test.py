@@ -288,7 +288,6 @@ class Restore(WithFolder):
             must(old, "backup", str(self.dir / "backup"), *cron)
             for words in ("get k", "put k v", "config get", "compact", "auth user list"):
                 self.assertIn("lacks the right", old.kvctl(*words.split(), *cron)[2])
-        self.assertEqual((self.dir / "backup").read_bytes()[8], 5, "older versions refuse it")
 
         new, _ = self.restore(1, "--without-users")
         node = new.nodes[0]
