@@ -104,6 +104,7 @@ leveldb::Status TableCatalog::apply(std::string_view edit, bool is_first) {
   // work like any other of LevelDB's, while damage is left to those who read the table.
   if (!is_first) {
     for (const auto& [number, added] : changes->added) {
+      if (live_.contains(number)) continue;  // It has only moved to another level.
       TablePtr opened;
       if (auto status = live[number].file->open(&opened); status.IsIOError()) return status;
     }
