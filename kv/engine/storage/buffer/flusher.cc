@@ -195,9 +195,8 @@ void Flusher::begin_round(Calls& calls) {
 
 void Flusher::answer(std::vector<Done>& waiting, const boost::system::result<FlushPoint>& outcome,
                      Calls& calls) {
-  for (Done& done : waiting) {
-    calls.push_back([done = std::move(done), outcome] { done(outcome); });
-  }
+  // Copy the callbacks: if an allocation fails here, close() must still be able to answer them.
+  for (const Done& done : waiting) calls.push_back([done, outcome] { done(outcome); });
   waiting.clear();
 }
 
