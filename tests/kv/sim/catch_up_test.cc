@@ -16,13 +16,13 @@ namespace {
 /// Three nodes that see their disks, of which `absent` is going to miss some writes.
 class Absence : public Story {
  public:
-  static constexpr std::uint64_t kDiskBytes = 4ull << 30, kFastTables = 1u << 30;
+  static constexpr std::uint64_t kDiskBytes = 4ull << 30;
   /// This is more than the default of Options::log_entries_kept.
   static constexpr int kManyWrites = 14'000;
 
   explicit Absence(const std::function<void(Options&)>& adjust,
-                   std::uint64_t disk_bytes = kDiskBytes, std::uint64_t merge_rate = 0)
-      : Story(scaled(adjust, merge_rate)) {
+                   std::uint64_t disk_bytes = kDiskBytes)
+      : Story(scaled(adjust)) {
     for (NodeId id = 1; id <= 3; ++id) world.set_disk_size(id, disk_bytes);
     EXPECT_TRUE(up() && at_level());
     world.run_for(seconds{12});
@@ -130,8 +130,7 @@ class Absence : public Story {
   bool writes = true;
 
  private:
-  static WorldOptions scaled(const std::function<void(Options&)>& adjust,
-                             std::uint64_t merge_rate) {
+  static WorldOptions scaled(const std::function<void(Options&)>& adjust) {
     WorldOptions options = newest(seeds(1).front(), 3, [adjust](Options& o) {
       o.memory_bytes = 8u << 20;
       o.unflushed_entries_max = 500;
@@ -142,7 +141,6 @@ class Absence : public Story {
     });
     options.unchecked_options = true;
     options.network.bytes_per_microsecond = 1000;
-    options.merge_bytes_per_second = merge_rate;
     return options;
   }
 };
@@ -233,15 +231,12 @@ TEST(SimCatchUpUnderLoad, MoreEntriesComeDuringTheSnapshotThanMemoryCanIndex_ItE
   EXPECT_EQ(s.snapshots(), 1);
 }
 
-/// The member that returns applies less than is written, because it writes its tables slowly.
+/// The member that returns takes less than is written, because its links are thin. Slow merges
+/// would not do: a simulated node applies its whole backlog at once, and pays for it afterwards.
 struct SlowReturn : Absence {
-  static void small_buffer(Options& o) {
-    tiny_log(o);
-    o.memory_bytes = 2u << 20;
-  }
-  SlowReturn() : Absence(small_buffer, kDiskBytes, kFastTables) {
+  SlowReturn() : Absence(tiny_log) {
     begin_snapshot(3);
-    world.merges(absent).set_rate(300'000);
+    limit_links_to_absent(300'000);
     keys = 10'000;
     write_steadily();
   }
@@ -252,9 +247,25 @@ TEST(SimCatchUpUnderLoad, TheMemberIsSlowerThanTheWriters_TheyAreSlowedUntilItHa
   EXPECT_TRUE(s.within(seconds{50}, [&] { return s.is_slowed(); }));
   EXPECT_TRUE(s.catches_up_within(seconds{90})) << s.states();
   EXPECT_EQ(s.snapshots(), 1);
-  s.world.merges(s.absent).set_rate(Absence::kFastTables);
+  s.limit_links_to_absent(1u << 30);
   s.world.run_for(seconds{2});
   EXPECT_GT(s.puts_within(seconds{2}), 34);
+}
+
+TEST(SimCatchUpUnderLoad, TheMemberStoresAtOnceButAppliesLate_TheWritersAreSlowed) {
+  Absence s(Absence::default_log);
+  s.write_steadily();
+  s.world.run_for(seconds{2});
+  s.world.crash(s.absent, CrashKind::kProcess);
+  s.world.run_for(seconds{4});
+  ASSERT_TRUE(s.world.start(s.absent));
+  for (int round = 0; round < 20 && !s.is_slowed(); ++round) {
+    s.world.hang_disk(s.absent, milliseconds{2600}, World::Io::kApply);
+    s.world.run_for(milliseconds{2500});
+  }
+  EXPECT_TRUE(s.is_slowed());
+  const auto last = [&s](NodeId id) { return s.world.node(id).groups().at(1).last; };
+  EXPECT_GE(last(s.absent) + 2, last(s.leader));
 }
 
 TEST(CatchUpRates, AMemberReturnsAndIsSlow_ItsTimeAwayDoesNotCountAsLostGround) {

@@ -82,7 +82,7 @@ TEST(SimMembers, NodeIsRemoved_GoesQuietly_AndItsDataGo) {
 }
 
 TEST(SimMembers, ReplicaGoes_NodeRestarts_ReplicaComesBack_InTheTermThatItKnew) {
-  MemberStory story(1, 4, [](Options& o) { o.partitions = 8; });
+  MemberStory story(seeds(1).front(), 4, [](Options& o) { o.partitions = 8; });
   const auto anybody = [](NodeId) { return true; };
   Ledger ledger(story.world, anybody, anybody);  // judges what a replica begins with
   story.world.observe(&ledger);
@@ -93,15 +93,15 @@ TEST(SimMembers, ReplicaGoes_NodeRestarts_ReplicaComesBack_InTheTermThatItKnew) 
   const std::size_t before = held(4);
   const NodeId five = story.world.add_node();
   ASSERT_TRUE(story.world.start(five));
-  ASSERT_TRUE(story.change(1, adding(five)));
-  ASSERT_TRUE(story.settled(3));
+  const auto added = story.change(1, adding(five));
+  ASSERT_TRUE(added && story.settled(added->change + 1));
   story.world.run_for(seconds{5});
   ASSERT_LT(held(4), before) << "the new node takes nothing from it";
   story.world.crash(4, CrashKind::kPower);
   ASSERT_TRUE(story.world.start(4));
   ASSERT_TRUE(story.ready());
-  ASSERT_TRUE(story.change(1, removing(five)));
-  ASSERT_TRUE(story.settled(5));
+  const auto removed = story.change(1, removing(five));
+  ASSERT_TRUE(removed && story.settled(removed->change + 1));
   EXPECT_EQ(held(4), before);
 }
 
