@@ -180,7 +180,7 @@ TEST_F(ClientRights, InitialWatch_OfAFilteredRange_AddsUpToOneState) {
 
 TEST_F(ClientRights, ClientFromBeforeAccessControl_GetsNoMap_AndARefusalThatItCanRead) {
   RawClient old(native_door());
-  const auto hello = old.hello({.protocol_max = 2});
+  const auto hello = old.hello({.protocol_min = 1, .protocol_max = 2});
   ASSERT_TRUE(hello);
   EXPECT_TRUE(hello->map.partitions.empty() && hello->map.doors.empty());
   old.ask({1, 1000, door::Get{"app/key"}});

@@ -357,13 +357,13 @@ TEST(ScheduledBackups, PruningReadsNoWholeBackup_SoItCannotHoldAStopUp) {
     disk.open("b/" + full_backup_name(view.cluster, 1), wal::OpenMode::kCreate).value();
     const std::uint64_t before = disk.calls(wal::MemoryFileSystem::Call::kRead);
     EXPECT_EQ(prune_backups(*s.hosts[1], {"b", view, 1, view.date_ms}).value(), 1u);
-    return disk.calls(wal::MemoryFileSystem::Call::kRead) - before - s.files(".changes").size();
+    const std::uint64_t of_change_headers = 2 * s.files(".changes").size();
+    return disk.calls(wal::MemoryFileSystem::Call::kRead) - before - of_change_headers;
   };
   s.save("a");
-  // Each round adds a backup, of which a few bytes are read.
-  const std::uint64_t first = reads_of_pruning(), second = reads_of_pruning();
+  const std::uint64_t of_small_backups = reads_of_pruning();
   for (const char* key : {"a", "b", "c", "d"}) ASSERT_TRUE(s.finish(s.world.put(1, key, value)));
-  EXPECT_EQ(reads_of_pruning() - second, second - first);
+  EXPECT_EQ(reads_of_pruning(), of_small_backups);
 }
 
 TEST(ScheduledBackups, AllNodesStopAtOnce_AndNoWriteIsCalledUnshippedAfterwards) {
