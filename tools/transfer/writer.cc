@@ -77,12 +77,11 @@ std::uint64_t send_transaction(Session& session, std::span<const Change> changes
 /// That also finds the one change which is to blame for a refusal.
 bool needs_smaller_transactions(const RequestFailure& failure) {
   const std::string code = failure.code();
-  return code == "cross_partition" || code == "too_large" || code == "forbidden" ||
-         code == "bad_request" || code == "key_too_large" || code == "key_empty" ||
-         code == "lease_not_found";
+  return code == "too_large" || code == "forbidden" || code == "bad_request" ||
+         code == "key_too_large" || code == "key_empty" || code == "lease_not_found";
 }
 
-/// Halves a batch until the cluster takes it, since its limits and placement are only assumed.
+/// Halves a batch until the cluster takes it, since its limits are only assumed.
 /// `written` gets each part and its revision.
 template <class Sink>
 void write_in_halves(Session& session, std::span<const Change> changes, const Sink& written) {

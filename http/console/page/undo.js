@@ -128,7 +128,7 @@ async function apply(writes, dialog) {
       if (!await commit(step)) throw new Error("a key has changed since the preview");
       done += step.length;
     } catch (error) {
-      if (step.length === 1 || !["cross_partition", "too_large"].includes(codeOf(error))) {
+      if (step.length === 1 || codeOf(error) !== "too_large") {
         throw new Error(`${messageOf(error)} Written so far: ${number(done)} of ` +
           `${number(writes.length)}. Preview again to see what is left`, { cause: error });
       }
