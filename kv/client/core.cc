@@ -112,9 +112,7 @@ void Core::begin(const CallPtr& call) {
     if (scan == nullptr || scan->cursor.empty())
       read->min_revision = std::max(read->min_revision, newest_);
   }
-  if (call->min_revision != 0 && routes_.mapped() && !routes_.orders_writes())
-    return end(call, Error(Errc::kUpgradePending, "min_revision on a write needs feature level 6"));
-  const bool follows = call->is_write() && !call->internal && routes_.orders_writes();
+  const bool follows = call->is_write() && !call->internal;
   call->request.min_revision = std::max(call->min_revision, follows ? newest_ : 0);
   if (call->stop.stop_possible()) {
     if (call->stop.stop_requested()) return cancel(call);

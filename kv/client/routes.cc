@@ -79,7 +79,6 @@ void ClientRoutes::adopt(const PartitionMap& next) {
 bool ClientRoutes::learn(ClusterMap map) {
   if (map.partitions.empty() || (mapped() && map.cluster_id != map_.cluster_id)) return false;
   map_.cluster_id = map.cluster_id;
-  map_.orders_writes = map_.orders_writes || map.orders_writes;
   const auto age = map.partition_map.epoch() <=> map_.partition_map.epoch();
   if (!mapped() || std::is_gt(age))
     adopt(map.partition_map);

@@ -39,7 +39,6 @@ class ClientRoutes {
                std::function<std::uint64_t()> random);
 
   [[nodiscard]] bool mapped() const { return !map_.partitions.empty(); }
-  [[nodiscard]] bool orders_writes() const { return map_.orders_writes; }
   [[nodiscard]] std::uint64_t cluster_id() const { return map_.cluster_id; }
   /// Finds the call's partition in the present map, and returns the scope of new sessions there.
   SessionScope locate(Call& call) const;
