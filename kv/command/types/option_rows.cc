@@ -15,7 +15,7 @@ constexpr OptionDetails kLive{.live = true};
 OptionRows identity_rows(Options& o) {
   using namespace option_ranges;
   return {
-    {"node_id", &o.node_id, {}, "id", "this member's id, unique for ever in its cluster",
+    {"node_id", &o.node_id, {}, "id", "this member's id, which no other present member has",
      {.flag_range = kNodeId, .default_text = ""}},
     {"data_dir", PathField{&o.data_dir}, {}, "data-dir", "the directory of this node's data",
      {.argument = "DIR"}},

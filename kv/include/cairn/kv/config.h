@@ -52,7 +52,7 @@ struct ChangeBackupStatus {
   bool needs_full_backup = false;
   bool has_access_control = false;
 
-  // The following fields are set from feature level 10 on.
+  // The following fields are 0 in a record that 0.7.0 or earlier has stored.
 
   Revision began = 0;   // where the chain of files began, or went on after its last hole
   HistoryMark broke{};  // where that hole begins; at revision 0 if there was none

@@ -25,7 +25,7 @@ class ConfigHandler;
 
 /// A member and where its peers find it.
 struct Member {
-  std::uint64_t id = 0;  // unique for ever in a cluster
+  std::uint64_t id = 0;  // unique among the members; free again once its node is removed
   std::string peer{};    // "host:port" that the others dial
 };
 
@@ -163,9 +163,9 @@ struct Options {
   std::function<void(const Error&)> on_failure{};
 
   /// The highest feature level that this node offers; 0 means the newest that this version knows. A
-  /// cluster moves to a level once all members offer it, and from then on older versions can
-  /// neither join it nor open its data. Name the present level to keep the way back open after an
-  /// upgrade. Levels below 10 are refused.
+  /// cluster moves to level 10 with a majority, and to a higher one once all members offer it. Then
+  /// versions without that level can neither join it nor open its data. Name the present level to
+  /// keep the way back open after an upgrade. Levels below 10 are refused.
   std::uint32_t feature_level = 0;
 
   /// How far back the past can be read, and the most bytes of it in a partition. A window of 0

@@ -99,7 +99,7 @@ struct BackupStatus {
   std::uint64_t version = 0;  // rises with each change, and every few seconds while a node writes
   std::uint64_t first_due_ms = 0;  // when the first backup became due; 0 if no node has tried
 
-  // The following fields are set from feature level 10 on.
+  // The following fields are 0 in a record that 0.7.0 or earlier has stored.
 
   std::uint64_t written_ms = 0;     // the start time of the last verified backup, shipped or not
   std::uint64_t auth_revision = 0;  // The last good backup has the users and rights up to this.

@@ -101,7 +101,7 @@ struct TxnOp {
   std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
   std::string start{};               // kList, as in KeyBounds
   std::string end{};                 // kList, as in KeyBounds
-  /// kPut and kAdd, as in WriteOptions. An add needs only feature level 8.
+  /// kPut and kAdd, as in WriteOptions. Only a put needs feature level 11 for it.
   bool keep_ttl = false;
 
   /// Stores the value.

@@ -2,9 +2,9 @@
 // then (hazard D1).
 //
 // Every handshake advertises (offers) the highest level that its sender supports, and a peer that
-// offers less than kOldestPeerLevel is refused. A group below that level serves nothing until it is
-// raised, which takes a majority of the members. So one node that is started beside older peers
-// changes nothing that their version could not read.
+// offers less than kOldestPeerLevel is refused. A group below that level serves only eventual reads
+// until it is raised, which takes a majority of the members. So one node that is started beside
+// older peers changes nothing that their version could not read.
 //
 // A leader proposes a higher level once all nodes of the cluster record are connected and support
 // it. A disconnected node does not count, since it may come back with an older build. Raising one
