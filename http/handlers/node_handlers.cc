@@ -110,10 +110,14 @@ void get_health(HandlerContext& context, Call&& /*call*/, Responder&& respond) {
 }
 
 void get_readiness(HandlerContext& context, Call&& call, Responder&& respond) {
-  if (context.is_ready()) return get_health(context, std::move(call), std::move(respond));
+  const bool is_starting = context.options.is_starting && context.options.is_starting();
+  if (!is_starting && context.is_ready())
+    return get_health(context, std::move(call), std::move(respond));
   std::vector<std::string> reasons;
-  if (context.backend.permits(kv::Permission::kInspect))
+  if (context.backend.permits(kv::Permission::kInspect)) {
     reasons = context.backend.not_ready_reasons();
+    if (is_starting && reasons.empty()) reasons.emplace_back("the node is still starting");
+  }
   Response r;
   r.body = json_as<NotReadyShape>(reasons);
   r.status = 503;

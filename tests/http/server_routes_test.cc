@@ -1,4 +1,6 @@
 // The contract of each route, over real sockets.
+#include <atomic>
+#include <memory>
 #include <tuple>
 
 #include "tests/http/server_fixture.h"
@@ -412,6 +414,19 @@ TEST_F(Routes, Admin_Pages_Answer) {
                 "http_requests_total{method=\"GET\",endpoint=\"/v1/kv/{key}\",status=\"404\"} 1\n"),
             std::string::npos);
   EXPECT_EQ(page.body.find("secret-key"), std::string::npos);
+}
+
+using StartingProgram = ServerTest;
+
+TEST_F(StartingProgram, IsNotReady_UntilItHasStarted) {
+  const auto is_starting = std::make_shared<std::atomic<bool>>(true);
+  start({.is_starting = [is_starting] { return is_starting->load(); }});
+  const Answer early = ask(request("GET", "/readyz"));
+  EXPECT_EQ(early.status, 503);
+  EXPECT_EQ(member(early, "reasons"), "[\"the node is still starting\"]");
+  EXPECT_EQ(ask(request("GET", "/livez")).status, 200);
+  *is_starting = false;
+  EXPECT_EQ(ask(request("GET", "/readyz")).status, 200);
 }
 
 TEST_F(Routes, Backup_IsStreamedInChunks_AndTheConnectionGoesOn) {

@@ -333,6 +333,17 @@ class Access(unittest.TestCase):
                               tools.run(ann, "lease", action, lease).stderr)
             tools.must(admin, "lease", "revoke", lease)
 
+    def test_a_node_is_ready_only_once_its_token_file_is_written(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            file = pathlib.Path(cluster.dir, "admin.token")
+            cluster.flags += ["--admin-token-to", str(file)]
+            node.stop()
+            node.start()
+            # The gap is shorter than the pause between two looks, so each look asks many times.
+            wait_until(lambda: any(node.ready() for _ in range(200)), 20, "the node is ready")
+            self.assertTrue(file.read_text().startswith("cairn_"))
+
     def test_a_token_file_that_is_empty_or_foreign_leaves_no_cluster_open(self):
         with Cluster(size=1) as cluster:
             node = cluster.nodes[0]

@@ -83,6 +83,10 @@ struct ServerOptions {
   /// limits above hold for all of them together. The servers of a store share these threads, which
   /// end with the store.
   std::size_t io_threads = 0;
+
+  /// While this returns true, /readyz and /leaderz fail, though requests are served. Called on any
+  /// of the server's threads; must not block.
+  std::function<bool()> is_starting{};
 };
 
 class Server {
