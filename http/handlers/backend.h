@@ -66,8 +66,6 @@ class Backend {
     return {};
   }
   [[nodiscard]] virtual bool leads_a_partition() const { return false; }
-  /// Says whether a write may name a revision that it is to follow.
-  [[nodiscard]] virtual bool orders_writes() const { return false; }
   /// Returns the cluster's date in milliseconds since 1970, or 0 if it is not known.
   [[nodiscard]] virtual std::uint64_t date_ms() const { return 0; }
   [[nodiscard]] virtual kv::PartitionSummary summary() const { return {}; }

@@ -244,7 +244,7 @@ void Session::answer(std::uint64_t id, Response&& response) {
   }
   if (e->forwarded) e->forwarded->name_leader(door_->handlers().backend, response);
   if (e->resumes_watch) tell_passing_refusal_in_stream(response);
-  response.orders_writes = response.revision != 0 && door_->handlers().backend.orders_writes();
+  response.orders_writes = response.revision != 0;
   // A watch keeps its place among the waiting requests until the connection closes.
   e->waited = !waits_.empty() && !response.stream && waits_.end(id);
   if (e->waited) set_long_lived(!waits_.empty());

@@ -63,7 +63,6 @@ class ThreadBackend final : public StoreBackend {
   kv::LeaderHint leader_hint(std::optional<std::string_view> key) const override {
     return thread_.node().leaders->of(key);
   }
-  bool orders_writes() const override { return true; }
   kv::PartitionSummary summary() const override { return thread_.first_partition(); }
   void catch_up(kv::Revision written, kv::Timeout timeout, std::function<void()> done) override {
     call<bool>(

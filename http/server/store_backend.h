@@ -41,7 +41,6 @@ class StoreBackend : public Backend {
   }
   bool leads_a_partition() const override { return kv::leads_a_partition(store_); }
   bool takes_requests() const override { return store_.takes_requests(); }
-  bool orders_writes() const override { return true; }
   std::uint64_t date_ms() const override { return kv::date_ms_of(store_); }
   kv::PartitionSummary summary() const override { return kv::summary_of(store_); }
   void catch_up(kv::Revision written, kv::Timeout timeout, std::function<void()> done) override {
