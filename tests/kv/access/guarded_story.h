@@ -45,7 +45,8 @@ inline Grant on(std::string prefix, const std::string& rights) {
 class GuardedStory : public Story {
  public:
   explicit GuardedStory(std::uint64_t seed, std::size_t nodes = 3, std::uint32_t partitions = 1)
-      : Story(newest(seed, nodes, [partitions](Options& o) { o.partitions = partitions; })) {}
+      : Story(
+            Story::options(seed, nodes, [partitions](Options& o) { o.partitions = partitions; })) {}
 
   /// Starts the cluster and turns access control on.
   bool open() {

@@ -110,7 +110,7 @@ class Cancellation : public testing::Test {
   }
 
   CallRecord call, other_call;
-  Story story{Story::newest(seeds(1).front())};
+  Story story{Story::options(seeds(1).front())};
   const NodeId leader = start();
   const std::shared_ptr<CountingDriver> driver =
       std::make_shared<CountingDriver>(story.world, leader);

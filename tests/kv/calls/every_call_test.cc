@@ -68,7 +68,7 @@ class EveryCallTest : public testing::TestWithParam<Setting> {
   }
 
   static WorldOptions options() {
-    return Story::newest(seeds(1).front(), 3, [](Options& o) {
+    return Story::options(seeds(1).front(), 3, [](Options& o) {
       o.partitions = GetParam().partitions;
       o.segment_bytes = 64u << 10;
     });

@@ -8,7 +8,7 @@ namespace cairn::kv::sim {
 namespace {
 
 TEST(HoldLease, AsksAgain_IfTheLeaseHasExpiredBeforeItsAnswerCame) {
-  Story story(Story::newest(seeds(1).front(), 3, [](Options&) {}));
+  Story story(Story::options(seeds(1).front(), 3, [](Options&) {}));
   ASSERT_TRUE(story.up() && story.at_level());
   World& world = story.world;
   const NodeId leader = story.leader_up(), asked = story.other_than(leader);

@@ -89,7 +89,7 @@ class LoneStory : public Story {
   static constexpr milliseconds kToday = 24h * 600;
 
   explicit LoneStory(bool pauses = false, std::uint32_t partitions = 1)
-      : Story(newest(1, 1, [=](Options& options) {
+      : Story(Story::options(1, 1, [=](Options& options) {
           options.partitions = partitions;
           options.peer.clear();
           options.cluster.clear();
@@ -176,7 +176,7 @@ TEST(ClosedTime, WhatAFullDiskKeepsFromBeingRemoved_IsHidden) {
 
 TEST(ClosedTime, TheFirstOpenThatCounts_AddsNothing) {
   bool pauses = true;
-  Story before(Story::newest(1, 1, [&pauses](Options& options) {
+  Story before(Story::options(1, 1, [&pauses](Options& options) {
     options.peer.clear();
     options.cluster.clear();
     options.pause_expiry_while_closed = pauses;
@@ -216,7 +216,7 @@ TEST(LoneStore, APutThatCannotBeLogged_NamesTheCause) {
 
 TEST(ListedNodes, AreAddedOnceTheyAnswer_AndMayBeAddedByHandToo) {
   bool listed = false;
-  Story story(Story::newest(1, 3, [&listed](Options& options) {
+  Story story(Story::options(1, 3, [&listed](Options& options) {
     if (!listed) options.cluster.clear();
   }));
   ASSERT_TRUE(story.world.start(1) && story.ready() && story.put(1, "old", "1"));
@@ -236,7 +236,7 @@ TEST(ListedNodes, AreAddedOnceTheyAnswer_AndMayBeAddedByHandToo) {
 
 TEST(ListedNodes, MayBeAddedByHand_BeforeTheFirstHasRecordedItsAddress) {
   bool listed = false;
-  Story story(Story::newest(1, 3, [&listed](Options& options) {
+  Story story(Story::options(1, 3, [&listed](Options& options) {
     if (listed) return;
     options.cluster.clear();
     options.peer.clear();

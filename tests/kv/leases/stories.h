@@ -19,7 +19,8 @@ std::optional<Errc> code_of(const Result<T>& result) {
 class LeaseStory : public Story {
  public:
   explicit LeaseStory(std::uint64_t seed, std::size_t nodes = 3, std::uint32_t partitions = 1)
-      : Story(newest(seed, nodes, [partitions](Options& o) { o.partitions = partitions; })) {}
+      : Story(
+            Story::options(seed, nodes, [partitions](Options& o) { o.partitions = partitions; })) {}
 
   bool begin(FeatureLevel level = kNewestLevel) {
     for (NodeId id = 1; id <= world.nodes(); ++id) world.offer_level(id, level);

@@ -29,7 +29,7 @@ class QuotaStory : public Story {
  public:
   QuotaStory(std::uint64_t seed, std::size_t nodes, std::uint32_t partitions,
              std::uint32_t replicas = 3)
-      : Story(newest(seed, nodes, [=](Options& options) {
+      : Story(Story::options(seed, nodes, [=](Options& options) {
           options.partitions = partitions;
           options.replicas = replicas;
           options.log_entries_kept = 100;

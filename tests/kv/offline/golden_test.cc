@@ -351,7 +351,7 @@ TEST(Golden, BackupOfVersion1_IsRestored) {
 }
 
 TEST(Golden, CompressedBackupOfTheFourthRelease_IsRestoredWithEveryTable) {
-  Story story(Story::newest(2, 3));
+  Story story(Story::options(2, 3));
   restore_golden(story, "backup-63f4cf4a");
   ASSERT_TRUE(story.up() && story.at_level());
   expect_tables_of_fourth_release(story, "1h");

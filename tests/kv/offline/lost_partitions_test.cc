@@ -26,7 +26,7 @@ void one_replica(Options& options) {
 /// clocks begin anew, so they are behind the old ones unless the nodes start `later`.
 struct Successor : MemberStory {
   Successor(Workbench& bench, const Recovery& recovery, Time later = {})
-      : MemberStory(newest(77, std::max<NodeId>(2, std::ranges::max(recovery.survivors)))),
+      : MemberStory(Story::options(77, std::max<NodeId>(2, std::ranges::max(recovery.survivors)))),
         at(recovery.survivors.front()) {
     world.run_for(later);
     for (const NodeId id : recovery.survivors) {

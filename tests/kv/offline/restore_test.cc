@@ -119,7 +119,7 @@ TEST(Restore, PartitionsElsewhere_AreReadFromTheirNodes) {
 }
 
 TEST(Restore, OfABackupAmidTransfers_HasEachWholeAndNoneUndecided) {
-  Story old(Story::newest(1, 3, four_partitions));
+  Story old(Story::options(1, 3, four_partitions));
   ASSERT_TRUE(old.up() && old.at_level());
   for (int i = 0; i < 400; ++i) {
     const std::string number = std::to_string(i);
@@ -132,7 +132,7 @@ TEST(Restore, OfABackupAmidTransfers_HasEachWholeAndNoneUndecided) {
   const BackupItems expected = items_of_backup(backup);
   ASSERT_GT(expected.finished, 0u) << "no transfer was under way at the backup's revision";
 
-  Story fresh(Story::newest(2, 3));
+  Story fresh(Story::options(2, 3));
   restore_into(fresh, backup);
   fresh.world.start_all();
   for (raft::GroupId group = 1; group <= 4; ++group)
@@ -169,7 +169,7 @@ std::string watch_after(Story& story, NodeId at, const std::string& key, Revisio
 }
 
 TEST(Restore, RevisionsAfterTheBackup_AreCompacted_AndItsOwnAreNot) {
-  Story old(Story::newest(14, 1, four_partitions));
+  Story old(Story::options(14, 1, four_partitions));
   ASSERT_TRUE(old.up() && old.at_level());
   ASSERT_TRUE(old.ask(1, HistoryRequest{.change = HistorySettings{seconds{3600}}}));
   const Revision kept = old.finish(old.world.put(1, "k", "kept")).value().revision;
@@ -177,7 +177,7 @@ TEST(Restore, RevisionsAfterTheBackup_AreCompacted_AndItsOwnAreNot) {
   old.world.run_for(seconds{70});
   const Revision lost = old.finish(old.world.put(1, "k", "lost")).value().revision;
 
-  Story fresh(Story::newest(14, 3));
+  Story fresh(Story::options(14, 3));
   fresh.world.run_for(seconds{100});
   restore_into(fresh, backup);
   ASSERT_TRUE(fresh.up() && fresh.at_level());

@@ -59,13 +59,13 @@ struct Furnished {
 };
 
 TEST(BackupAtLevel3, CarriesEveryTable) {
-  Story old(Story::newest(1, 1));
+  Story old(Story::options(1, 1));
   ASSERT_TRUE(old.up() && old.at_level());
   const Furnished furnished(old);
   const std::string backup = take_backup(old, 1).value();
   EXPECT_EQ(backup[kVersionOffset], kTenthLevel);
 
-  Story fresh(Story::newest(2, 1));
+  Story fresh(Story::options(2, 1));
   restore_alone(fresh, backup);
   EXPECT_TRUE(verify_directory(fresh.world.disk(1), "node").value().findings.empty());
   ASSERT_TRUE(fresh.up());
@@ -78,7 +78,7 @@ TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
   const LockRequest anns{
       .action = Action::kAcquire, .name = "held", .ttl = seconds{30}, .idempotency_key = "ann"};
   const LockRequest eves{.action = Action::kAcquire, .name = "held"};
-  Story old(Story::newest(1, 1, four_partitions));
+  Story old(Story::options(1, 1, four_partitions));
   ASSERT_TRUE(old.up() && old.at_level());
   const Fence held{"held", old.ask(1, anns).value().token};
   const Fence freed{
@@ -96,7 +96,7 @@ TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
   expect_writes(old, std::nullopt);
   old.world.run_for(seconds{20});
 
-  Story fresh(Story::newest(2, 1, four_partitions));
+  Story fresh(Story::options(2, 1, four_partitions));
   restore_alone(fresh, take_backup(old, 1).value());
   EXPECT_TRUE(verify_directory(fresh.world.disk(1), "node").value().findings.empty());
   ASSERT_TRUE(fresh.up());
@@ -113,7 +113,7 @@ TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
 }
 
 TEST(BackupAtLevel3, OfPlainItems_IsOfLevel10_AndKeepsItsCounts) {
-  Story old(Story::newest(3, 1));
+  Story old(Story::options(3, 1));
   ASSERT_TRUE(old.up() && old.at_level());
   ASSERT_TRUE(old.ask(1, Txn{.then = {TxnOp::put("a/1", "v"), TxnOp::put("a/2", "v")}}));
   const std::string backup = take_backup(old, 1).value();
@@ -127,7 +127,7 @@ TEST(BackupAtLevel3, OfPlainItems_IsOfLevel10_AndKeepsItsCounts) {
 }
 
 TEST(StoppedNodeAtLevel3, IsVerifiedDumpedAndRecovered) {
-  Story story(Story::newest(5, 3));
+  Story story(Story::options(5, 3));
   ASSERT_TRUE(story.up() && story.at_level());
   const Furnished furnished(story);
   story.converge();

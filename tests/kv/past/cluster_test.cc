@@ -14,7 +14,7 @@ constexpr Revision kOneSecond = Revision{1000} << kRevisionCounterBits;
 class PastStory : public Story {
  public:
   PastStory(std::uint64_t seed, std::size_t nodes, std::uint32_t partitions, seconds history)
-      : Story(newest(seed, nodes, [=](Options& options) {
+      : Story(Story::options(seed, nodes, [=](Options& options) {
           options.partitions = partitions;
           options.history = history;
         })) {}

@@ -13,7 +13,7 @@ constexpr std::int64_t kYearMs = 31'536'000'000;
 
 struct ClockStory : Story {
   ClockStory(std::uint64_t seed, std::size_t nodes, seconds history)
-      : Story(newest(seed, nodes, [history](Options& options) {
+      : Story(Story::options(seed, nodes, [history](Options& options) {
           options.history = history;
           options.idempotency_window = seconds{60};
         })) {}

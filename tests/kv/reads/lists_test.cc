@@ -179,7 +179,7 @@ TEST(Lists, ListsThatHaveEnded_DoNotEvictOneThatHasJustBegun) {
 TEST(Lists, PinsKeepAQuarterOfTheMemoryAtMost) {
   static constexpr std::size_t kMemory = 8u << 20;
   WorldOptions small =
-      Story::newest(9, 1, [](Options& options) { options.memory_bytes = kMemory; });
+      Story::options(9, 1, [](Options& options) { options.memory_bytes = kMemory; });
   small.unchecked_options = true;
   ListStory story(small);
   ASSERT_TRUE(story.up());
@@ -205,7 +205,7 @@ TEST(Lists, PinsKeepAQuarterOfTheMemoryAtMost) {
 TEST(Lists, TheOnlyListOfARestartedNodeKeepsItsSnapshotInAllPartitions) {
   static constexpr std::size_t kMemory = 2u << 20;
   for (const std::uint64_t seed : seeds(4)) {
-    WorldOptions small = Story::newest(seed, 3, [](Options& options) {
+    WorldOptions small = Story::options(seed, 3, [](Options& options) {
       options.memory_bytes = kMemory;
       options.partitions = 6;
     });

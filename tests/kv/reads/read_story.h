@@ -15,7 +15,7 @@ class ReadStory : public Story {
  public:
   explicit ReadStory(std::uint64_t seed, std::size_t nodes = 3,
                      std::function<void(Options&)> adjust = {})
-      : Story(newest(seed, nodes, std::move(adjust))) {}
+      : Story(Story::options(seed, nodes, std::move(adjust))) {}
   explicit ReadStory(WorldOptions options) : Story(std::move(options)) {}
 
   static ReadOptions at(Consistency level, milliseconds max_age = {}) {

@@ -10,7 +10,7 @@ namespace {
 /// A node alone that runs on a restored backup.
 struct RestoredNode : MemberStory {
   explicit RestoredNode(const std::string& backup, RestoreOptions how = {})
-      : MemberStory(newest(99, 1)) {
+      : MemberStory(Story::options(99, 1)) {
     wal::MemoryFileSystem& disk = world.disk(1);
     EXPECT_TRUE(disk.open("backup", wal::OpenMode::kCreateTruncate).value()->write_at(0, backup));
     how.backup = "backup";

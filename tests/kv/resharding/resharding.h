@@ -15,7 +15,7 @@ class ReshardStory : public MemberStory {
   explicit ReshardStory(std::uint64_t seed, std::uint32_t partitions = 1, std::size_t nodes = 3,
                         const std::function<void(Options&)>& adjust = {},
                         FeatureLevel level = kNewestLevel)
-      : MemberStory(newest(seed, nodes, [partitions, adjust](Options& options) {
+      : MemberStory(Story::options(seed, nodes, [partitions, adjust](Options& options) {
           options.partitions = partitions;
           if (adjust) adjust(options);
         })) {

@@ -79,7 +79,7 @@ class JudgedCluster {
   static constexpr std::uint64_t kFastMerges = 1u << 30;
 
   static WorldOptions options(std::size_t nodes, std::uint32_t replicas, std::uint32_t partitions) {
-    WorldOptions options = Story::newest(1, nodes, [=](Options& o) {
+    WorldOptions options = Story::options(1, nodes, [=](Options& o) {
       o.replicas = replicas;
       o.partitions = partitions;
     });

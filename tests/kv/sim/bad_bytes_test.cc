@@ -19,7 +19,7 @@ class DeadValueStory : public DamageStory {
   static constexpr std::uint64_t kInHead = 9, kInValue = 1000;
 
   explicit DeadValueStory(bool scrubs)
-      : DamageStory(newest(1, 1, [scrubs](Options& o) {
+      : DamageStory(Story::options(1, 1, [scrubs](Options& o) {
           o.value_file_threshold = 7;
           if (!scrubs) o.scrub_bytes_per_second = 0;
         })) {
@@ -87,7 +87,7 @@ class BadSectorStory : public DamageStory {
   static constexpr int kKeys = 150;
 
   explicit BadSectorStory(bool scrubs, std::size_t nodes = 3)
-      : DamageStory(newest(1, nodes, [scrubs](Options& o) {
+      : DamageStory(Story::options(1, nodes, [scrubs](Options& o) {
           if (!scrubs) o.scrub_bytes_per_second = 0;
         })) {
     EXPECT_TRUE(up() && at_level());
@@ -219,7 +219,7 @@ class SlowScrubStory : public DamageStory {
   static constexpr std::size_t kValueBytes = 20'000;
 
   SlowScrubStory()
-      : DamageStory(newest(1, 1, [](Options& o) {
+      : DamageStory(Story::options(1, 1, [](Options& o) {
           o.value_file_threshold = 0;
           o.scrub_bytes_per_second = 200'000;
           o.log_bytes_kept = 1u << 20;

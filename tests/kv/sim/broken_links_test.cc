@@ -23,13 +23,13 @@ class Linked : public Story {
  public:
   Linked(std::uint64_t seed, NodeId preferred, std::uint32_t partitions = 1, std::size_t nodes = 3,
          std::uint32_t replicas = 3)
-      : Story(newest(seed, nodes,
-                     [=](Options& o) {
-                       o.partitions = partitions;
-                       o.replicas = replicas;
-                       o.leader_node = preferred;
-                       o.lease_drift_ppm = 1'000;
-                     })),
+      : Story(Story::options(seed, nodes,
+                             [=](Options& o) {
+                               o.partitions = partitions;
+                               o.replicas = replicas;
+                               o.leader_node = preferred;
+                               o.lease_drift_ppm = 1'000;
+                             })),
         partitions_(partitions) {
     up();
     world.run_for(seconds{15});
@@ -276,7 +276,7 @@ TEST(SimLeadersRest, ALinkKeepsBreaking_ItsEndsSoonAskForTheirPartitionsNoMore) 
 /// fast one. Node 3 is preferred, and then the zone of node 2.
 TEST(SimLeadersRest, ANodeAndAZoneArePreferred_AndTheDisksAreUnequal_TheLeadStays) {
   constexpr std::int64_t kFast = 1, kMedium = 35, kSlow = 100;
-  WorldOptions options = Story::newest(1, 3, [](Options& o) {
+  WorldOptions options = Story::options(1, 3, [](Options& o) {
     o.partitions = 3;
     o.zone = "zone-" + std::to_string(o.node_id);
     o.leader_node = 3;

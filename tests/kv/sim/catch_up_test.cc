@@ -131,7 +131,7 @@ class Absence : public Story {
 
  private:
   static WorldOptions scaled(const std::function<void(Options&)>& adjust) {
-    WorldOptions options = newest(seeds(1).front(), 3, [adjust](Options& o) {
+    WorldOptions options = Story::options(seeds(1).front(), 3, [adjust](Options& o) {
       o.memory_bytes = 8u << 20;
       o.unflushed_entries_max = 500;
       o.watch_bytes_max = 0;

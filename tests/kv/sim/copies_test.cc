@@ -339,7 +339,7 @@ TEST(SimCopies, LoneNodeRestartsWhileANewcomerIsMissing_GoesOnDatingItsWrites) {
 }
 
 TEST(SimCopies, ClockAYearAheadAtAStart_DatesNothingBeforeAPeerIsHeard) {
-  CopyStory story(Story::newest(9, 3, [](Options& options) {
+  CopyStory story(Story::options(9, 3, [](Options& options) {
     options.partitions = 3;
     options.replicas = 1;
   }));

@@ -16,7 +16,7 @@ namespace {
 class HalfBrokenStory : public Story {
  public:
   explicit HalfBrokenStory(std::uint64_t seed, std::uint32_t partitions = 1)
-      : Story(newest(seed, 4, [partitions](Options& o) { o.partitions = partitions; })) {}
+      : Story(Story::options(seed, 4, [partitions](Options& o) { o.partitions = partitions; })) {}
 
   std::string key_in(std::uint32_t partition) {
     std::string key = "a";
@@ -160,7 +160,7 @@ TEST(HalfBrokenTest, SessionHasExpired_AllWritesUnderWayAreDoneInANewOne) {
 }
 
 TEST(HalfBrokenTest, StuckListsHoldTheMemory_LargeOnesWaitOrAreRefused_SmallOnesPass) {
-  Story s(Story::newest(1));
+  Story s(Story::options(1));
   ASSERT_TRUE(s.up() && s.at_level() && s.put(1, "small", "v"));
   for (int i = 0; i < 12; ++i)
     ASSERT_TRUE(s.put(1, "big/" + std::to_string(i), std::string(50'000, 'v')));
@@ -256,7 +256,7 @@ TEST(HalfBrokenTest, RandomRuns_JudgeTheCallsOfAPartition_WhileAnotherGroupCanno
 }
 
 TEST(HalfBrokenTest, NodeThawsTooLateToAskItsPeers_ItsWatcherIsNotToldThatEventsAreGone) {
-  Story story(Story::newest(1, 3, [](Options& o) { o.log_entries_kept = 100; }));
+  Story story(Story::options(1, 3, [](Options& o) { o.log_entries_kept = 100; }));
   World& world = story.world;
   ASSERT_TRUE(story.up() && story.at_level() && story.put(1, "other", "v"));
   const NodeId leader = story.leader_up();

@@ -20,7 +20,7 @@ bool has_member(const std::vector<NodeId>& nodes, NodeId node) {
 class Healing : public MemberStory {
  public:
   Healing(std::size_t nodes, std::uint32_t partitions, std::function<void(Options&)> adjust = {})
-      : MemberStory(newest(1, nodes, [=](Options& o) {
+      : MemberStory(Story::options(1, nodes, [=](Options& o) {
           o.partitions = partitions;
           o.replace_after = seconds{10};
           if (adjust) adjust(o);
@@ -305,7 +305,7 @@ TEST(SimUpkeep, AnIdleSplit_TakesFewRoundTrips) {
 }
 
 TEST(SimJoining, MemberBehindALongerLink_GetsItsVoteUnderSteadyWrites) {
-  Story story(Story::newest(1, 3, [](Options& o) {
+  Story story(Story::options(1, 3, [](Options& o) {
     o.heartbeat = milliseconds{100};  // Raft itself allows a lag of one heartbeat.
     o.election_timeout = milliseconds{600};
   }));

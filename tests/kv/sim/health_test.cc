@@ -62,7 +62,7 @@ TEST(SimHealth, FollowerWhoseDiskHangs_IsNoSpare_AndItsLagIsKnownUnderLoad) {
 }
 
 TEST(SimHealth, FollowerWhoseDiskHangs_IsNoSpareForANewLeaderEither) {
-  Story story(Story::newest(2));
+  Story story(Story::options(2));
   ASSERT_TRUE(story.up());
   story.world.run_for(seconds{15});
   const NodeId leader = story.leader_up();
@@ -159,7 +159,7 @@ TEST(SimHealth, LearnerThatLosesItsLeader_IsNotReady_UntilThereIsOneAgain) {
 }
 
 TEST(SimHealth, ReplicaThatItsGroupHasLeftBehind_DoesNotMakeItsNodeUnready) {
-  MemberStory story(Story::newest(1));
+  MemberStory story(Story::options(1));
   World& world = story.world;
   ASSERT_TRUE(story.up() && story.at_level() && story.put(1, "k", "v"));
   const std::vector<NodeId> wanted = world.node(1).cluster().partitions.at(0).wanted;

@@ -20,7 +20,7 @@ class LostLog : public DamageStory {
   static constexpr std::uint64_t kDiskBytes = 16u << 20;
 
   explicit LostLog(std::size_t nodes)
-      : DamageStory(newest(1, nodes, [](Options& o) { o.segment_bytes = 64u << 10; })) {
+      : DamageStory(Story::options(1, nodes, [](Options& o) { o.segment_bytes = 64u << 10; })) {
     for (NodeId id = 1; id <= nodes; ++id) world.set_disk_size(id, kDiskBytes);
     EXPECT_TRUE(up() && at_level());
     put_many(1, 0, kKeys / 2);

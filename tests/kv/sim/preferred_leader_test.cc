@@ -14,7 +14,7 @@ constexpr std::uint32_t kPartitions = 6;
 class Preferring : public Story {
  public:
   Preferring(NodeId node, const std::string& zone)
-      : Story(newest(1, 3, [=](Options& o) {
+      : Story(Story::options(1, 3, [=](Options& o) {
           o.partitions = kPartitions;
           o.zone = o.node_id == 3 ? "east" : "west";
           o.leader_node = node;

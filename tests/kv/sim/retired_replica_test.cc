@@ -42,7 +42,7 @@ class RetirementStory : public MemberStory {
 
 TEST(RetiredReplicaTest, ReadsThatWaitedForIt_AreAnsweredByAnotherNode) {
   for (const std::uint64_t seed : seeds(2)) {
-    RetirementStory s(Story::newest(seed));
+    RetirementStory s(Story::options(seed));
     ASSERT_TRUE(s.up() && s.at_level() && s.put(1, "k", "v"));
     const auto lease =
         s.ask(1, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = seconds{600}});

@@ -68,7 +68,7 @@ class SlowMerges : public Story {
  private:
   static WorldOptions with_merges(std::uint64_t seed, std::size_t nodes, std::uint64_t memory,
                                   std::uint32_t partitions) {
-    WorldOptions options = newest(seed, nodes, [=](Options& o) {
+    WorldOptions options = Story::options(seed, nodes, [=](Options& o) {
       o.memory_bytes = memory;
       o.partitions = partitions;
       o.log_bytes_kept = 1u << 20;

@@ -54,7 +54,7 @@ class FiledValues : public Story {
 
  private:
   static WorldOptions scaled(std::uint64_t seed, std::size_t nodes) {
-    WorldOptions options = newest(seed, nodes, [](Options& o) {
+    WorldOptions options = Story::options(seed, nodes, [](Options& o) {
       o.memory_bytes = 4u << 20;
       o.segment_bytes = o.log_bytes_kept = 64u << 10;
       o.watch_bytes_max = o.scrub_bytes_per_second = 0;
@@ -114,7 +114,7 @@ TEST(Space, KeyThatExpiresInAnHour_KeepsNoGarbageAndNoDeadLog) {
 
 TEST(Space, LargeWritesWithoutEffect_DoNotCountAsAPause) {
   Story story(
-      Story::newest(seeds(1).front(), 1, [](Options& o) { o.unflushed_entries_max = 100'000; }));
+      Story::options(seeds(1).front(), 1, [](Options& o) { o.unflushed_entries_max = 100'000; }));
   ASSERT_TRUE(story.up() && story.at_level());
   const std::string value(200'000, 'v');
   for (int i = 0; i < 6; ++i) story.put(1, std::to_string(i), value);

@@ -61,7 +61,7 @@ class StallStory : public MemberStory {
 
  private:
   static WorldOptions with_merges(std::size_t nodes, seconds replace_after, NodeId preferred) {
-    WorldOptions options = newest(1, nodes, [=](Options& o) {
+    WorldOptions options = Story::options(1, nodes, [=](Options& o) {
       o.replace_after = replace_after;
       o.leader_node = preferred;
     });
@@ -185,7 +185,7 @@ TEST(SimStall, AMoveThatDoesNotAdvance_GoesToAnotherSpare) {
 }
 
 TEST(SimStall, MovesThatWaitForTheirTurn_AreNotPlannedAgain) {
-  Story story(Story::newest(1, 5, [](Options& o) {
+  Story story(Story::options(1, 5, [](Options& o) {
     o.partitions = 20;
     o.replace_after = seconds{2};
     o.leader_node = 1;
@@ -259,7 +259,7 @@ TEST(SimStall, ABackupFallsDue_WhileTooFewClocksAreHeard_AndAStalledNodeGetsNoTu
 
 TEST(SimStall, ABackupAtANodeThatHangs_FailsAndFreesItsPlace) {
   using Piece = std::optional<std::string>;
-  MemberStory story(Story::newest(3, 3, [](Options& o) { o.partitions = 3; }));
+  MemberStory story(Story::options(3, 3, [](Options& o) { o.partitions = 3; }));
   ASSERT_TRUE(story.up() && story.at_level() && story.put(1, "k", "v"));
   World& world = story.world;
   world.run_for(seconds{12});

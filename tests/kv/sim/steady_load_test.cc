@@ -93,7 +93,7 @@ class SteadyLoad : public Story {
 };
 
 WorldOptions with_slow_copy(Time step) {
-  WorldOptions options = Story::newest(1, 1);
+  WorldOptions options = Story::options(1, 1);
   options.handover_chunk_bytes = 1024;
   options.read = {step, step};
   return options;
@@ -130,7 +130,7 @@ TEST(SteadyLoadTest, Split_ShowsHowFarItsCopyIs_FromLevel8On) {
 }
 
 TEST(SteadyLoadTest, Split_ReadsOnlyTheValuesThatItCopies) {
-  SteadyLoad story(Story::newest(1, 1));
+  SteadyLoad story(Story::options(1, 1));
   raft::Random random = story.world.random("values");
   std::string value(40'000, 0);  // too large to be read ahead
   for (char& c : value) c = static_cast<char>(random.next());
@@ -145,7 +145,7 @@ TEST(SteadyLoadTest, Split_ReadsOnlyTheValuesThatItCopies) {
 }
 
 TEST(SteadyLoadTest, Expiry_KeepsUpWithBatchesOfKeysWithATtl) {
-  WorldOptions options = Story::newest(1, 1);
+  WorldOptions options = Story::options(1, 1);
   options.log = {milliseconds{150}, milliseconds{150}};
   SteadyLoad story(options);
   story.start({.count = 10, .keys = 1000, .ttl = seconds{1}});
@@ -160,7 +160,7 @@ TEST(SteadyLoadTest, Expiry_KeepsUpWithBatchesOfKeysWithATtl) {
 
 TEST(SteadyLoadTest, UploadsThatOutrunTheLog_AreRefused_AndRenewalsGoOn) {
   for (const std::uint64_t seed : seeds(2)) {
-    SteadyLoad story(Story::newest(seed, 3, [](Options& o) { o.election_timeout = seconds{2}; }));
+    SteadyLoad story(Story::options(seed, 3, [](Options& o) { o.election_timeout = seconds{2}; }));
     story.world.run_for(seconds{5});
     const NodeId leader = story.leader_up();
     for (NodeId to = 1; to <= 3; ++to) story.world.network().set_rate(leader, to, 1u << 20);
@@ -186,7 +186,7 @@ TEST(SteadyLoadTest, UploadsThatOutrunTheLog_AreRefused_AndRenewalsGoOn) {
 
 TEST(SteadyLoadTest, BurstOfUploadsOnASoundDisk_IsNotRefused_AndHardlyWaits) {
   SteadyLoad story(
-      Story::newest(1, 1, [](Options& o) { o.memory_bytes = Options().memory_bytes; }));
+      Story::options(1, 1, [](Options& o) { o.memory_bytes = Options().memory_bytes; }));
   std::vector<CallPtr<PutResult>> calls(30);
   for (auto& call : calls) call = story.world.put(1, "key", std::string(1'000'000, 'v'));
   story.world.run_for(milliseconds{100});
@@ -194,7 +194,7 @@ TEST(SteadyLoadTest, BurstOfUploadsOnASoundDisk_IsNotRefused_AndHardlyWaits) {
 }
 
 TEST(SteadyLoadTest, BurstOfUploads_IsHeldOnlyAsFarAsASmallMemoryAllows) {
-  SteadyLoad story(Story::newest(1, 1, [](Options& o) { o.memory_bytes = 32u << 20; }));
+  SteadyLoad story(Story::options(1, 1, [](Options& o) { o.memory_bytes = 32u << 20; }));
   std::vector<CallPtr<PutResult>> calls(30);
   for (auto& call : calls) call = story.world.put(1, "key", std::string(1'000'000, 'v'));
   story.world.run_for(seconds{2});

@@ -60,11 +60,6 @@ class Story {
     return o;
   }
 
-  static WorldOptions newest(std::uint64_t seed, std::size_t nodes = 3,
-                             std::function<void(Options&)> adjust = {}) {
-    return options(seed, nodes, std::move(adjust));
-  }
-
   /// All start, found the cluster if it is not, and are ready.
   bool up(seconds within = seconds{20}) {
     world.start_all();

@@ -24,7 +24,7 @@ void fall_behind(Story& s, NodeId away, NodeId at, int values, std::size_t bytes
 }
 
 TEST(SimStraggler, SlowSyncAtAFollower_FailsNoListAcrossPartitions) {
-  Story s(Story::newest(1, 3, [](Options& o) {
+  Story s(Story::options(1, 3, [](Options& o) {
     o.partitions = 4;
     o.leader_node = 1;
     o.timeout = seconds{20};
@@ -44,7 +44,7 @@ TEST(SimStraggler, SlowSyncAtAFollower_FailsNoListAcrossPartitions) {
 
 TEST(SimStraggler, SyncsLongerThanTheElectionTimeout_StillLetEachPartitionElectALeader) {
   for (const std::uint64_t seed : seeds(3)) {
-    Story s(Story::newest(seed, 3, [](Options& o) {
+    Story s(Story::options(seed, 3, [](Options& o) {
       o.partitions = 4;
       o.timeout = seconds{25};
     }));
@@ -68,7 +68,7 @@ TEST(SimStraggler, SyncsLongerThanTheElectionTimeout_StillLetEachPartitionElectA
 
 TEST(SimStraggler, FormerLeaderFarBehind_StopsNoWrite_AndLeadsOnceItHasCaughtUp) {
   for (const bool is_preferred : {false, true}) {
-    Story s(Story::newest(1, 3, [is_preferred](Options& o) {
+    Story s(Story::options(1, 3, [is_preferred](Options& o) {
       o.election_timeout = seconds{1};
       o.leader_node = is_preferred ? 1 : 0;
     }));
@@ -87,7 +87,7 @@ TEST(SimStraggler, FormerLeaderFarBehind_StopsNoWrite_AndLeadsOnceItHasCaughtUp)
 
 TEST(SimStraggler, ManyPartitionsCatchUpOverOneLink_TheMemberAnswersOrIsNotReady) {
   for (const std::size_t bytes : {10'000, 100'000}) {
-    Story s(Story::newest(1, 3, [](Options& o) {
+    Story s(Story::options(1, 3, [](Options& o) {
       o.partitions = 32;
       o.leader_node = 1;
       o.election_timeout = seconds{1};
@@ -112,7 +112,7 @@ TEST(SimStraggler, ManyPartitionsCatchUpOverOneLink_TheMemberAnswersOrIsNotReady
 class SlowBackup : public Story {
  public:
   explicit SlowBackup(std::size_t nodes)
-      : Story(newest(1, nodes, [](Options& o) {
+      : Story(Story::options(1, nodes, [](Options& o) {
           o.partitions = 3;
           o.replicas = 1;
         })) {

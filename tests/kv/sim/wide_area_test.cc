@@ -91,7 +91,7 @@ class Sites : public Story {
 
  private:
   static WorldOptions steady(std::uint64_t seed, std::function<void(Options&)> adjust) {
-    WorldOptions o = newest(seed, 3, std::move(adjust));
+    WorldOptions o = Story::options(seed, 3, std::move(adjust));
     o.unchecked_options = true;
     for (Cost* cost : {&o.home, &o.log, &o.apply, &o.read}) cost->stall_per_mille = 0;
     o.network = {.latency_min = Time(20),
@@ -210,7 +210,7 @@ TEST(SimLongLinks, LeaderDies_TheNextIsElectedInOneTerm) {
 
 TEST(SimLongLinks, LeaderDiesWhileAQuotaIsSet_TwoNodesDoNotOvertakeEachOtherForEver) {
   for (std::uint64_t seed = 131; seed <= 142; ++seed) {
-    Story story(Story::newest(seed, 3, [](Options& o) { o.partitions = 8; }));
+    Story story(Story::options(seed, 3, [](Options& o) { o.partitions = 8; }));
     story.world.network().set_links({milliseconds{4}});
     ASSERT_TRUE(story.up());
     story.world.run_for(seconds{1});
@@ -226,7 +226,7 @@ TEST(SimLongLinks, LeaderDiesWhileAQuotaIsSet_TwoNodesDoNotOvertakeEachOtherForE
 
 TEST(SimLongLinks, Split_KeepsSeveralChunksUnderWay) {
   const auto time_of_split = [](milliseconds round_trip) {
-    WorldOptions options = Story::newest(1);
+    WorldOptions options = Story::options(1);
     options.handover_chunk_bytes = 4u << 10;
     Story story(options);
     story.up();

@@ -23,7 +23,7 @@ raft::Index entries_in(Story& story, NodeId node) {
 }
 
 TEST(TxnStory, AnyNode_WritesAndReadsAnyPartitionAndAReadTakesNoEntry) {
-  Story story(Story::newest(1, 5, [](Options& options) { options.partitions = 4; }));
+  Story story(Story::options(1, 5, [](Options& options) { options.partitions = 4; }));
   ASSERT_TRUE(story.up() && story.at_level());
   for (NodeId node = 1; node <= 5; ++node) {  // two of them have no replica of the partition
     const auto paid = story.ask(node, transfer_of(10));
@@ -43,7 +43,7 @@ TEST(TxnStory, AnyNode_WritesAndReadsAnyPartitionAndAReadTakesNoEntry) {
 
 /// Hazard Q1.
 TEST(TxnStory, LeaderThatIsCutOff_AnswersNoReadingTransaction) {
-  Story story(Story::newest(1));
+  Story story(Story::options(1));
   ASSERT_TRUE(story.up() && story.at_level());
   const NodeId leader = story.leader_up();
   story.world.isolate(leader);
@@ -53,7 +53,7 @@ TEST(TxnStory, LeaderThatIsCutOff_AnswersNoReadingTransaction) {
 /// Hazards C1, C2 and Q7.
 TEST(TxnStory, TransfersRepeatedAcrossCrashesOfTheLeader_ArePaidOnceAndSeenWhole) {
   for (const std::uint64_t seed : seeds(4)) {
-    Story story(Story::newest(seed));
+    Story story(Story::options(seed));
     ASSERT_TRUE(story.up() && story.at_level());
     raft::Random random = story.world.random("crashes");
     constexpr std::int64_t kTransfers = 6;

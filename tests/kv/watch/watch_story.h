@@ -110,7 +110,7 @@ class WatchStory : public WithWatches<MemberStory> {
  public:
   explicit WatchStory(std::uint64_t seed, std::size_t nodes = 3,
                       std::function<void(Options&)> adjust = {})
-      : WithWatches(with_tiny_limits(newest(seed, nodes, std::move(adjust)))) {}
+      : WithWatches(with_tiny_limits(Story::options(seed, nodes, std::move(adjust)))) {}
 };
 
 }  // namespace cairn::kv::sim
