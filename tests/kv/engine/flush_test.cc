@@ -4,6 +4,7 @@
 #include <optional>
 
 #include <gmock/gmock.h>
+#include <atomic>
 #include <chrono>
 #include <future>
 #include <vector>
@@ -263,6 +264,40 @@ TEST(EngineMetrics, WhileLevelDbHoldsItsMutex_AreGivenAtOnce) {
   engine->database().flush([](const auto& point) { EXPECT_TRUE(point); });
   disk.before_list = nullptr;
   EXPECT_FALSE(scrapes.empty());
+}
+
+TEST(WriteBufferLock, ReaderThatWaitsForLevelDbsMutex_DelaysNoWrite) {
+  HangingDisk disk;
+  wal::ManualExecutor background;
+  std::string detail;
+  const auto database = Database::open(disk, "e", small_options(), &background, &detail).value();
+  const auto write = [&database] {
+    RecordBatch batch;
+    batch.put("k", "v");
+    EXPECT_TRUE(database->write(batch, {}));
+  };
+  std::atomic<bool> is_reading = false;
+  std::future<void> reader, writer;
+  write();
+  database->flush([](const auto& point) { EXPECT_TRUE(point); });
+  disk.before_list = [&] {  // LevelDB lists its files under its mutex.
+    if (reader.valid()) return;
+    reader = std::async(std::launch::async, [&] {
+      is_reading = true;
+      (void)database->moment();
+    });
+    // Nothing shows when the reader has reached the mutex, so the writes go on for a while.
+    writer = std::async(std::launch::async, [&] {
+      for (int writes = 0; writes < 20'000; writes += is_reading ? 1 : 0) write();
+    });
+    EXPECT_EQ(writer.wait_for(std::chrono::seconds{20}), std::future_status::ready);
+    EXPECT_EQ(reader.wait_for(std::chrono::seconds{0}), std::future_status::timeout);
+  };
+  background.run_all();
+  disk.before_list = nullptr;
+  ASSERT_TRUE(reader.valid());
+  reader.get();
+  writer.get();
 }
 
 }  // namespace

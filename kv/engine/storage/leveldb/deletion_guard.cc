@@ -47,6 +47,7 @@ void DeletionGuard::attach(leveldb::DB& db, std::uint64_t sequence,
     one.db_.ReleaseSnapshot(one.held_);
     one.own_tables_ = tables;
     one.is_detached_ = true;
+    one.is_newest_ = false;
   }
   of_earlier_instance.swap(newest_);
   db_ = &db;
@@ -66,6 +67,7 @@ void DeletionGuard::close() {
 void DeletionGuard::forget_newest() noexcept {
   std::shared_ptr<const TableSnapshot> newest;
   const std::lock_guard lock(mutex_);
+  if (newest_) open_.back().is_newest_ = false;
   newest.swap(newest_);
 }
 

@@ -34,7 +34,7 @@ namespace cairn::kv {
 struct TableSet;
 
 /// While it is open, LevelDB keeps the versions that its sequence number sees. A reader takes the
-/// present tables first, and only then asks the two functions below.
+/// present tables first, and only then asks hides_keys() and own_tables().
 class TableSnapshot : public boost::intrusive::list_base_hook<>,
                       public std::enable_shared_from_this<TableSnapshot> {
  public:
@@ -47,6 +47,8 @@ class TableSnapshot : public boost::intrusive::list_base_hook<>,
   TableSnapshot& operator=(const TableSnapshot&) = delete;
 
   [[nodiscard]] std::uint64_t sequence() const { return sequence_; }
+  /// Says whether DeletionGuard::snapshot() would still return this one. It takes no lock.
+  [[nodiscard]] bool is_newest() const { return is_newest_; }
   /// Says whether the reader must ask DeletionGuard::hides() of each key that it finds.
   [[nodiscard]] bool hides_keys() const { return hides_keys_; }
   /// Returns the tables to read instead of the present ones, or null. A reopened LevelDB knows
@@ -61,7 +63,7 @@ class TableSnapshot : public boost::intrusive::list_base_hook<>,
   const leveldb::Snapshot* const held_;
   const std::uint64_t sequence_, id_;
   std::shared_ptr<const TableSet> own_tables_;
-  std::atomic<bool> hides_keys_{false}, is_detached_{false};
+  std::atomic<bool> is_newest_{true}, hides_keys_{false}, is_detached_{false};
 };
 
 /// The guard must outlive LevelDB's background work, and LevelDB must outlive the snapshots.
