@@ -63,7 +63,6 @@ cairn_library(kv_engine
   leases/leases.cc
   leases/lock_rules.cc
   core/look.cc
-  core/metadata_load.cc
   core/metadata_table.cc
   history/past_view.cc
   core/prior_log.cc

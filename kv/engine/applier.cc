@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "kv/cluster/placement/partition_map.h"
 #include "kv/command/codec/lease_command.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/txn_codec.h"
@@ -12,7 +11,6 @@
 #include "kv/engine/core/cut_point.h"
 #include "kv/engine/core/handover_source.h"
 #include "kv/engine/storage/common/prefetch.h"
-#include "kv/engine/usage/usage_view.h"
 #include "raft/core.h"
 
 namespace cairn::kv {
@@ -29,11 +27,6 @@ constexpr std::size_t kDecodedAtOnce = 16;
 /// however much has gathered.
 constexpr std::size_t kBatchBytesMax = 8u << 20;
 
-/// A store that is seldom written does not load its metadata.
-constexpr std::size_t kMissesBeforeLoad = 64;
-/// Adding so many loaded items takes about as long as one miss.
-constexpr std::size_t kLoadedPerCall = 64;
-
 void fetch_bytes(std::span<const ApplyItem> items) {
   for (const ApplyItem& item : items)
     if (const auto& bytes = item.entry.data) fetch_memory(bytes->data(), bytes->size());
@@ -45,7 +38,6 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
   CAIRN_INVARIANT(touched_.empty(), "all applied entries are written before more are taken");
   // A batch that holds a command of a newer version must leave no trace.
   if (has_unknown_command(items)) return EngineError::kUnknownCommand;
-  const std::uint64_t misses_before = counters_.table_misses;
   std::vector<ApplyResult> results;
   results.reserve(items.size());
   const auto first_few = [](std::span<const ApplyItem> all) {
@@ -60,8 +52,6 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
     if (auto done = apply_decoded(some, first_few(rest), results); !done) return done.error();
   }
   if (auto done = write_out(); !done) return done.error();
-  if (Group* const group = items.empty() ? nullptr : groups_.find(items.back().group))
-    load_metadata(*group, counters_.table_misses - misses_before);
   counters_.entries += items.size();
   release_large(items.size());
   return results;
@@ -279,33 +269,6 @@ EngineResult<Answer> Applier::raise_level(Group& group, FeatureLevel level) {
     if (type->since > before)
       if (auto done = table->introduce(database_); !done) return done.error();
   return Answer();
-}
-
-/// A load pays only if all keys fit, and if history does not read each replaced record anyway. Keys
-/// that fit only into the table's filter spare no read when they are overwritten. They help only to
-/// tell that a key is new, so the filter counts as room only once writes have brought new keys.
-void Applier::load_metadata(Group& group, std::size_t misses) {
-  const bool gets_new_keys = group.misses_of_absent_keys >= kMissesBeforeLoad;
-  const std::size_t room = gets_new_keys ? table_.capacity() : table_.entries_max();
-  // Only a call that has read the disk anyway reads the number of keys.
-  if (misses != 0 && group.table_misses >= kMissesBeforeLoad && !group.needs_replaced &&
-      !group.began_empty && !group.load && std::exchange(group.tried_load_within, room) != room) {
-    const auto keys = counted_keys(database_, database_.moment(), group.id, group.record, {});
-    std::size_t others = 0;  // Partitions have about as many keys each.
-    groups_.for_each([&](const Group& one) {
-      others += one.id != group.id && one.id != kMetadataGroup ? 1 : 0;
-    });
-    if (keys && keys->value_or(UINT64_MAX) <= room / (others + 1))
-      group.load = std::make_unique<MetadataLoad>(database_, table_, group.id,
-                                                  group.record.generation, reader_);
-  }
-  if (!group.load) return;
-  const MetadataLoad::State state =
-      group.load->advance(kLoadedPerCall * std::max<std::size_t>(misses, 1));
-  // One that was given up stays, because its end could wait for the disk.
-  if (state != MetadataLoad::State::kComplete) return;
-  group.began_empty = true;
-  group.load.reset();
 }
 
 void Applier::touch(Group& group) {

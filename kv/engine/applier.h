@@ -41,8 +41,6 @@ class Applier {
   EngineResult<std::vector<ApplyResult>> apply(std::span<const ApplyItem> items);
   [[nodiscard]] bool applies_from_memory(raft::GroupId id, const Command& command);
   [[nodiscard]] DeletedKeySample& deleted_keys() { return items_.deleted_keys(); }
-  /// The metadata table is loaded there after a start.
-  void set_reader(wal::Executor* reader) { reader_ = reader; }
   void set_sink(ChangeSink* sink) { items_.set_sink(sink); }
   [[nodiscard]] std::size_t recent_records_bytes() const { return items_.recent_records_bytes(); }
   void report_changes(bool on) { reports_.store(on, std::memory_order_relaxed); }
@@ -73,9 +71,6 @@ class Applier {
   EngineResult<void> pass_cut_points(Group& group, Revision next);
   /// Writes what has been decided, with the applied indexes; only between two entries.
   EngineResult<void> write_out();
-  /// Starts the load of its metadata once it has missed often, and adds what has been read.
-  /// `misses` are those of this call.
-  void load_metadata(Group& group, std::size_t misses);
   void touch(Group& group);
   void release_large(std::size_t used);
 
@@ -88,7 +83,6 @@ class Applier {
   ApplyCounters& counters_;
   const FeatureLevel level_max_;
   std::atomic<bool> reports_{false};
-  wal::Executor* reader_ = nullptr;
   Changes changes_;
   ItemStore items_;
   std::vector<Group*> touched_;

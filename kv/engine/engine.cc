@@ -48,7 +48,6 @@ class EngineImpl final : public Engine {
   }
   ~EngineImpl() override { drop_priors(); }
 
-  void set_reader(wal::Executor* reader) { applier_.set_reader(reader); }
   /// The flusher keeps the sink alive.
   void set_sink(std::shared_ptr<ChangeSink> sink) {
     applier_.set_sink(sink.get());
@@ -480,7 +479,6 @@ boost::system::result<std::unique_ptr<Engine>> open_engine(
       std::move(*database), options, secret, identity,
       PriorLog(files, directory, cluster_id, notes_priors ? options.write_buffer_bytes : 0),
       schema != nullptr ? *schema : Schema::standard());
-  engine->set_reader(reader);
   if (sink != nullptr) engine->set_sink(std::move(sink));
   if (auto done = engine->load(detail); !done) {
     if (detail->empty()) *detail = directory + ": " + done.error().message();

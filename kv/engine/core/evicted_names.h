@@ -29,14 +29,11 @@ class EvictedNames {
     if (!words_) return !is_empty_;
     return (word_of(name) & bits_of(name)) == bits_of(name);
   }
-  /// Returns the number of names at which about one look-up in seven is a false positive.
-  [[nodiscard]] std::size_t capacity() const noexcept { return word_count_ * kNamesPerWord; }
   [[nodiscard]] std::size_t bytes() const noexcept {
     return words_ ? word_count_ * sizeof(std::uint64_t) : 0;
   }
 
  private:
-  static constexpr std::size_t kNamesPerWord = 15;
   struct Free {
     void operator()(std::uint64_t* words) const noexcept { std::free(words); }
   };

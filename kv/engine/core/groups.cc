@@ -59,8 +59,6 @@ EngineResult<void> Group::adopt(const GroupRecord& head, const StateHash& state,
 void Group::forget_which_keys_exist() {
   greatest_key.reset();
   began_empty = false;
-  table_misses = misses_of_absent_keys = tried_load_within = 0;
-  load.reset();
 }
 
 void Group::find_greatest_key(const Database& database) {

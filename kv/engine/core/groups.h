@@ -19,12 +19,12 @@
 #include "kv/engine/core/holding_ledger.h"
 #include "kv/engine/core/item_observer.h"
 #include "kv/engine/core/keyspace.h"
-#include "kv/engine/core/metadata_load.h"
 #include "kv/engine/core/ownership.h"
 #include "kv/engine/core/schema.h"
 #include "kv/engine/core/state_hash.h"
 #include "kv/engine/core/timers.h"
 #include "kv/engine/core/undecided.h"
+#include "kv/engine/storage/database.h"
 
 namespace cairn::kv {
 
@@ -75,11 +75,6 @@ struct Group {
   /// whoever adds items without the ItemStore must reset them.
   std::optional<std::string> greatest_key;  // no item has a greater key; none if that is unknown
   bool began_empty = false;                 // every item has passed through the metadata table
-  /// Misses of the metadata table start one load, which sets `began_empty` when it is complete.
-  std::size_t table_misses = 0;
-  std::size_t misses_of_absent_keys = 0;
-  std::size_t tried_load_within = 0;  // the number of keys for which a load was last considered
-  std::unique_ptr<MetadataLoad> load;
   /// No item was removed after `last_removal`. That is known only while the record's last change
   /// is `last_noted_change`: a start, a snapshot or a handover may have removed any.
   Revision last_removal = 0, last_noted_change = 0;

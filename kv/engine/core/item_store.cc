@@ -108,14 +108,10 @@ bool ItemStore::changes_from_memory(const Group& group, std::string_view key) {
 EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::string_view key) {
   if (is_surely_absent(group, key)) return MetadataTable::Entry();
   ++counters_.table_misses;
-  ++group.table_misses;
   const EngineResult<bool> there = database_.get_stored(
       item_key(group, key), &value_, nullptr, group.needs_replaced ? kReadRecordKeptMax : 0);
   if (!there) return there.error();
-  if (!*there) {
-    ++group.misses_of_absent_keys;
-    return MetadataTable::Entry();
-  }
+  if (!*there) return MetadataTable::Entry();
   if (is_placed(value_)) {
     placed_key_ = key_;
     place_ = place_in(value_);
@@ -125,13 +121,8 @@ EngineResult<MetadataTable::Entry> ItemStore::read_metadata(Group& group, std::s
 
 EngineResult<MetadataTable::Entry> ItemStore::metadata_of(std::string_view key,
                                                           std::string_view record) const {
-  if (const auto entry = stored_metadata(key, record)) return *entry;
-  return database_.corrupt();
-}
-
-std::optional<MetadataTable::Entry> stored_metadata(std::string_view key, std::string_view record) {
   const std::optional<ItemMeta> meta = parse_stored_item(record);
-  if (!meta) return std::nullopt;
+  if (!meta) return database_.corrupt();
   MetadataTable::Entry entry;
   entry.create_revision = meta->create_revision;
   entry.mod_revision = meta->mod_revision;

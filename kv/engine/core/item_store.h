@@ -27,10 +27,6 @@ struct ApplyCounters {
   std::atomic<std::uint64_t> entries{0}, batches{0}, table_misses{0}, deletes{0};
 };
 
-/// Returns what the metadata table keeps of a stored record, or nothing if that is damaged.
-[[nodiscard]] std::optional<MetadataTable::Entry> stored_metadata(std::string_view key,
-                                                                  std::string_view record);
-
 class ItemStore {
  public:
   ItemStore(Database& database, MetadataTable& table, PriorLog& priors, Changes& changes,

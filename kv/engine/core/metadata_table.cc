@@ -85,14 +85,6 @@ MetadataTable::Entry& MetadataTable::add(const Name& name) {
   return added;
 }
 
-void MetadataTable::add_loaded(const Name& name, const Entry& entry) {
-  if (find(name) != nullptr) return;
-  if (has_all_ && size_ < size_max_)
-    add(name) = entry;
-  else
-    note_evicted(name);
-}
-
 void MetadataTable::forget(const Name& name) {
   if (const Index place = find_place(name); place != kNone) evict(place);
 }
@@ -175,7 +167,6 @@ void MetadataTable::evict(Index place) {
   gone.next = free_;
   free_ = place;
   --size_;
-  has_all_ = false;
 }
 
 void MetadataTable::note_evicted(const Name& name) {

@@ -73,12 +73,6 @@ class MetadataTable {
   void trim();
   /// Says whether a key that find() does not know may have been evicted while it existed.
   bool may_have_evicted(const Name& name) const { return evicted_.may_contain(name); }
-  /// Takes note of a key whose record was read some batches ago. After an eviction that record may
-  /// be outdated, so the key then only counts as evicted.
-  void add_loaded(const Name& name, const Entry& entry);
-  std::size_t entries_max() const { return size_max_; }
-  /// Returns about how many keys it can tell from absent ones.
-  std::size_t capacity() const { return size_max_ + evicted_.capacity(); }
 
   std::size_t bytes() const noexcept { return bytes_; }  // any thread
 
@@ -130,7 +124,6 @@ class MetadataTable {
   Index hand_ = 0;      // the clock's: what it comes to goes, unless it was used
   std::size_t size_ = 0;
   std::uint8_t batch_ = 1;
-  bool has_all_ = true;  // It still has every entry that was ever added.
   EvictedNames evicted_;
   std::atomic<std::size_t> bytes_{0};
 };

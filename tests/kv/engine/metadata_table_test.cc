@@ -115,16 +115,6 @@ TEST_F(MetadataTableTest, Unwritten_UntilTheNextTrim) {
   EXPECT_FALSE(table_->maybe_unwritten(*find(1)));
 }
 
-TEST_F(MetadataTableTest, LoadedKey_ThatWasDeletedAndEvictedMeanwhile_DoesNotComeBack) {
-  hold(1);
-  add(1);
-  table_->forget(name(1));
-  table_->add_loaded(name(1), {.version = 1, .word = 1});
-  EXPECT_EQ(find(1), nullptr);
-  EXPECT_TRUE(table_->may_have_evicted(name(1)));
-  EXPECT_FALSE(table_->may_have_evicted(name(2)));
-}
-
 TEST_F(MetadataTableTest, WithoutMemoryForAFilter_AnyKeyMayHaveBeenEvicted) {
   hold(0);
   EXPECT_FALSE(table_->may_have_evicted(name(2)));

@@ -234,22 +234,6 @@ TEST_F(RecallTest, Replay_AfterACrash_ReadsHardlyAnyMetadata) {
   EXPECT_EQ(run(put("k2", "again")).version, 3u);
 }
 
-TEST_F(RecallTest, MissesAfterAStart_FillTheTable_IfAllKeysFit) {
-  const auto put_all = [this](int keys, const std::string& suffix) {
-    std::uint64_t versions = 0;
-    for (int i = 0; i < keys; ++i) versions += run(put(std::to_string(i) + suffix, "v")).version;
-    return versions;
-  };
-  run(raise_level());
-  put_all(300, "");
-  ASSERT_TRUE(flush());
-  reopen();
-  run(remove("299"));
-  EXPECT_EQ(put_all(300, ""), 299 * 2 + 1U);
-  EXPECT_EQ(put_all(300, "-new"), 300U);
-  EXPECT_LT(misses(), 70U);
-}
-
 TEST_F(RecallTest, MoreKeysThanTheTableHolds_NewOnesNeedNoRead_AndOldOnesKeepTheirVersions) {
   constexpr unsigned kKeys = 3000;  // The table holds 1,024.
   const auto put_all = [this](const std::string& suffix, std::uint64_t version) {
@@ -265,22 +249,8 @@ TEST_F(RecallTest, MoreKeysThanTheTableHolds_NewOnesNeedNoRead_AndOldOnesKeepThe
   ASSERT_TRUE(flush());
   reopen();
   put_all("-after-a-start", 1);
-  EXPECT_LT(misses(), kKeys / 10);
   put_all("", 3);
   put_all("-second", 2);
-}
-
-TEST_F(RecallTest, MoreKeysThanTheTableHolds_AreNotLoadedForOverwrites_ButOnceNewKeysCome) {
-  constexpr unsigned kKeys = 3000;  // The table holds 1,024.
-  run(raise_level());
-  for (unsigned i = 0; i < kKeys; ++i) run(put(std::to_string(i), "v"));
-  ASSERT_TRUE(flush());
-  reopen();
-  const std::uint64_t before = engine_->metrics().garbage.blocks_read;
-  for (unsigned i = 0; i < 100; ++i) run(put(std::to_string(i), "w"));
-  EXPECT_LT(engine_->metrics().garbage.blocks_read - before, 10U);
-  for (unsigned i = 0; i < kKeys; ++i) run(put(std::to_string(i) + "-new", "v"));
-  EXPECT_LT(misses(), kKeys / 10);
 }
 
 TEST_F(PriorLogTest, Notes_MakeTheSystemReadNoPage) {

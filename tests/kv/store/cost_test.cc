@@ -97,34 +97,5 @@ TEST_F(CostTest, IdleStore_KeepsFourThreadsAndASmallDirectory) {
   EXPECT_LT(bytes, 256u << 10);
 }
 
-TEST_F(CostTest, StoreThatIsWrittenAfterAStart_LoadsItsMetadata_AndKeepsAllVersions) {
-  constexpr int kKeys = 8000;
-  open();
-  for (int first = 0; first < kKeys; first += 1000) {
-    WriteBatch batch;
-    for (int i = first; i < first + 1000; ++i) batch.put(std::to_string(i), std::string(200, 'v'));
-    ASSERT_TRUE(store().write(batch));
-  }
-  // A stop gives up its flush on a slow disk, and replaying the whole log would load every key.
-  ASSERT_TRUE(store().compact());
-  int added = 0;
-  // Adds keys below the greatest one, and says whether they needed no look-up on the disk.
-  const auto adds_without_a_miss = [&] {
-    const double before = metric_of(store(), "cairn_metadata_table_misses_total");
-    WriteBatch batch;
-    for (int i = 0; i < 70; ++i) batch.put("-" + std::to_string(added++), "v");
-    EXPECT_TRUE(store().write(batch));
-    EXPECT_TRUE(store().get("0"));  // It waits until the batch is applied.
-    return metric_of(store(), "cairn_metadata_table_misses_total") == before;
-  };
-  open();
-  EXPECT_FALSE(adds_without_a_miss());  // The store stops while it loads.
-  open();
-  ASSERT_TRUE(store().remove("7"));
-  EXPECT_TRUE(eventually(store(), adds_without_a_miss));
-  EXPECT_EQ(store().put("7", "v").value().version, 1U);
-  for (const char* key : {"0", "4000", "999"}) EXPECT_EQ(store().put(key, "v").value().version, 2U);
-}
-
 }  // namespace
 }  // namespace cairn::kv
