@@ -99,7 +99,7 @@ bool Applier::applies_from_memory(raft::GroupId id, const Command& command) {
 /// The buffers of small commands serve again; what is large is given back.
 void Applier::release_large(std::size_t used) {
   for (Decoded& decoded : std::span(decoded_).first(std::min(used, decoded_.size()))) {
-    Command& command = decoded.command;
+    Command& command = decoded.buffer;
     std::size_t held = command.prefix.capacity() + command.record.capacity() +
                        command.decide.capacity() +
                        command.operations.capacity() * sizeof(Operation);
@@ -131,14 +131,16 @@ void Applier::decode(std::span<const ApplyItem> items) {
   if (decoded_.size() < items.size()) decoded_.resize(items.size());
   for (std::size_t i = 0; i < items.size(); ++i) {
     Decoded& out = decoded_[i];
-    out.readable = false;
+    out.command = nullptr;
     out.first_key = out.keys = 0;
     const raft::Entry& entry = items[i].entry;
     if (entry.kind != raft::EntryKind::kCommand || !entry.data) continue;
     const auto split = split_entry(*entry.data);
-    if (!split || !decode_command(split->command, out.command, Values::kInPlace)) continue;
+    if (!split) continue;
     out.stamp = split->stamp;
-    out.readable = true;
+    out.command = items[i].command;
+    if (out.command == nullptr && decode_command(split->command, out.buffer, Values::kInPlace))
+      out.command = &out.buffer;
   }
 }
 
@@ -148,7 +150,7 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
   names_.clear();
   const Group* group = nullptr;
   for (std::size_t i = 0; i < items.size(); ++i) {
-    if (!decoded_[i].readable) continue;
+    if (decoded_[i].command == nullptr) continue;
     if (group == nullptr || group->id != items[i].group) group = groups_.find(items[i].group);
     if (group == nullptr) return;  // apply_decoded() will say so
     const auto fetch = [&](const auto& operations) {
@@ -159,8 +161,8 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
       }
     };
     decoded_[i].first_key = keys_.size();
-    fetch(decoded_[i].command.operations);
-    fetch(decoded_[i].command.txn.then);
+    fetch(decoded_[i].command->operations);
+    fetch(decoded_[i].command->txn.then);
     decoded_[i].keys = keys_.size() - decoded_[i].first_key;
   }
   table_.fetch_entries(names_);
@@ -168,7 +170,7 @@ void Applier::fetch_metadata(std::span<const ApplyItem> items) {
 }
 
 EngineResult<void> Applier::settle_before(Group& group, const Decoded& decoded) {
-  const Command* const command = decoded.readable ? &decoded.command : nullptr;
+  const Command* const command = decoded.command;
   if (command != nullptr && command->kind == CommandKind::kRaiseLevel) return write_out();
   if (command != nullptr && !group.cut_points.empty())
     if (auto done = pass_cut_points(group, decoded.stamp.revision); !done) return done;
@@ -209,9 +211,9 @@ EngineResult<void> Applier::apply_entry(Group& group, const raft::Entry& entry,
       group.record.config_index = entry.index;
     }
   } else if (entry.kind == raft::EntryKind::kCommand) {
-    if (decoded.readable) {
+    if (decoded.command != nullptr) {
       EngineResult<Answer> answer =
-          apply_command(group, entry.term, decoded.stamp, decoded.command);
+          apply_command(group, entry.term, decoded.stamp, *decoded.command);
       if (!answer) return answer.error();
       if (items_.failure()) return items_.failure();
       result.answer = std::move(*answer);
@@ -279,24 +281,25 @@ void Applier::touch(Group& group) {
 
 EngineResult<void> Applier::write_out() {
   if (touched_.empty()) return {};
-  std::vector<AppliedIndex> applied;
-  applied.reserve(touched_.size());
+  applied_.clear();
   for (Group* group : touched_) {
     CAIRN_INVARIANT(group->record.last_revision >= group->published.revision,
                     "a group's revision never falls");
     CAIRN_INVARIANT(group->record.level <= label_.level(),
                     "the database's label has a feature level before any group uses it");
     group->save_tables(changes_);
-    changes_.put(group_key(group->id), encode_group(group->record));
-    changes_.put(state_hash_key(group->id), group->hash.encode(group->record));
-    applied.emplace_back(group->id, group->record.applied);
+    encode_group(group->record, head_bytes_);
+    changes_.put(group_key(group->id), head_bytes_);
+    group->hash.encode(group->record, head_bytes_);
+    changes_.put(state_hash_key(group->id), head_bytes_);
+    applied_.emplace_back(group->id, group->record.applied);
     const UndecidedTxns::Prepared& prepared = group->undecided.prepared();
     if (ChangeSink* const sink = items_.sink())
       sink->settled(group->id, group->published.revision, group->record.last_revision,
                     prepared.empty() ? 0 : prepared.begin()->first);
   }
   const RecordBatch& batch = changes_.finish();
-  if (auto done = database_.write(batch, applied); !done) return done;
+  if (auto done = database_.write(batch, applied_); !done) return done;
   for (Group* group : touched_) {
     if (const auto source = group->handover_source.lock()) source->note(batch);
     if (group->timers.count != 0)

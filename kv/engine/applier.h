@@ -48,8 +48,8 @@ class Applier {
  private:
   struct Decoded {
     Stamp stamp;
-    Command command;
-    bool readable = false;
+    const Command* command = nullptr;     // null if the entry has none that can be read
+    Command buffer;                       // has the command, unless its ApplyItem does
     std::size_t first_key = 0, keys = 0;  // its part of `keys_` and `names_`
   };
 
@@ -86,6 +86,9 @@ class Applier {
   Changes changes_;
   ItemStore items_;
   std::vector<Group*> touched_;
+  /// Only write_out() uses these two. They are members so that a lone write allocates neither.
+  std::string head_bytes_;
+  std::vector<AppliedIndex> applied_;
   std::vector<Decoded> decoded_;            // of the items at hand
   std::vector<std::string_view> keys_;      // that they write
   std::vector<MetadataTable::Name> names_;  // of those keys

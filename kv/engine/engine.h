@@ -65,6 +65,7 @@ struct EngineGroup {
 struct ApplyItem {
   raft::GroupId group = 0;
   raft::Entry entry;
+  const Command* command = nullptr;  // what the entry's command decodes to, if the caller has that
 };
 
 /// What an entry did to one item.

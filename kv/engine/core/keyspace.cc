@@ -15,7 +15,6 @@ constexpr char kGroupArea = 1;
 constexpr std::uint8_t kItemForm = kWholeItemForm;
 constexpr std::uint8_t kFirstHeadForm = 1;  // of a group at the first level
 constexpr std::uint8_t kLevelledHeadForm = 2;
-constexpr std::size_t kUsualHeadBytes = 384;
 
 std::string engine_key(char kind) {
   return {kEngineArea, kind};
@@ -34,6 +33,20 @@ void append_level_and_counts(std::string& out, const GroupRecord& record) {
     append_le(out, static_cast<std::uint8_t>(space));
     append_le(out, count);
   }
+}
+
+void append_replicated(std::string& out, const GroupRecord& record) {
+  append_le(out, record.level == kFirstLevel ? kFirstHeadForm : kLevelledHeadForm, record.applied,
+            record.applied_term, record.config_index, record.last_revision, record.ceiling,
+            record.lease_elapsed, record.epoch);
+  append_level_and_counts(out, record);
+  append_sized(out, raft::encode_configuration(record.config));
+  if (record.level < kItemTtlLevel) return;
+  const bool has_timeline = record.level >= kTimelineLevel && record.timeline.begun();
+  if (record.ttls_unknown_until != 0 || record.forgotten_token != 0 || has_timeline)
+    append_le(out, record.ttls_unknown_until);
+  if (record.forgotten_token != 0 || has_timeline) append_le(out, record.forgotten_token);
+  if (has_timeline) record.timeline.append_to(out);
 }
 
 bool read_level_and_counts(ByteReader& in, std::uint8_t form, GroupRecord& record) {
@@ -164,18 +177,7 @@ Revision GroupRecord::revision_ago(std::uint64_t ms) const {
 
 std::string encode_replicated(const GroupRecord& record) {
   std::string out;
-  out.reserve(kUsualHeadBytes);
-  append_le(out, record.level == kFirstLevel ? kFirstHeadForm : kLevelledHeadForm, record.applied,
-            record.applied_term, record.config_index, record.last_revision, record.ceiling,
-            record.lease_elapsed, record.epoch);
-  append_level_and_counts(out, record);
-  append_sized(out, raft::encode_configuration(record.config));
-  if (record.level < kItemTtlLevel) return out;
-  const bool has_timeline = record.level >= kTimelineLevel && record.timeline.begun();
-  if (record.ttls_unknown_until != 0 || record.forgotten_token != 0 || has_timeline)
-    append_le(out, record.ttls_unknown_until);
-  if (record.forgotten_token != 0 || has_timeline) append_le(out, record.forgotten_token);
-  if (has_timeline) record.timeline.append_to(out);
+  append_replicated(out, record);
   return out;
 }
 
@@ -205,10 +207,14 @@ std::optional<GroupRecord> decode_replicated(std::string_view bytes) {
 
 std::string encode_group(const GroupRecord& record) {
   std::string out;
-  out.reserve(kUsualHeadBytes);
-  append_le(out, record.generation, record.installed_index, record.installed_term);
-  out += encode_replicated(record);
+  encode_group(record, out);
   return out;
+}
+
+void encode_group(const GroupRecord& record, std::string& into) {
+  into.clear();
+  append_le(into, record.generation, record.installed_index, record.installed_term);
+  append_replicated(into, record);
 }
 
 std::optional<GroupRecord> decode_group(std::string_view bytes) {

@@ -139,6 +139,7 @@ struct GroupRecord {
 [[nodiscard]] std::string encode_replicated(const GroupRecord& record);
 [[nodiscard]] std::optional<GroupRecord> decode_replicated(std::string_view bytes);
 [[nodiscard]] std::string encode_group(const GroupRecord& record);
+void encode_group(const GroupRecord& record, std::string& into);
 [[nodiscard]] std::optional<GroupRecord> decode_group(std::string_view bytes);
 
 /// What is known of a key without its value.

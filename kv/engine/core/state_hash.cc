@@ -46,14 +46,19 @@ void StateHash::set_buckets(const StateBuckets& buckets) noexcept {
 }
 
 std::string StateHash::encode(const GroupRecord& record) const {
-  std::string bytes(1 + 8 * (3 + kStateBuckets), '\0');
-  ByteStorer out{bytes.data()};
+  std::string bytes;
+  encode(record, bytes);
+  return bytes;
+}
+
+void StateHash::encode(const GroupRecord& record, std::string& into) const {
+  into.resize(1 + 8 * (3 + kStateBuckets));
+  ByteStorer out{into.data()};
   out.le(kForm);
   out.le(record.applied);
   out.le(record.generation);
   out.le(odd_at);
   for (const std::uint64_t bucket : buckets_) out.le(bucket);
-  return bytes;
 }
 
 std::optional<StateHash> StateHash::decode(std::string_view bytes, const GroupRecord& record) {

@@ -73,6 +73,7 @@ class StateHash {
 
   /// Bound to the record that it belongs to.
   [[nodiscard]] std::string encode(const GroupRecord& record) const;
+  void encode(const GroupRecord& record, std::string& into) const;
   /// nullopt: damaged, of another record, or written by an earlier version.
   [[nodiscard]] static std::optional<StateHash> decode(std::string_view bytes,
                                                        const GroupRecord& record);
