@@ -34,6 +34,7 @@ WalImpl::WalImpl(std::shared_ptr<SegmentStore> store, RecoveredLog log, const Wa
       durable_batch_(tail_.next_batch - 1),
       alive_(std::make_shared<WalImpl*>(this)) {
   recovered_ = recovered_groups(groups_);
+  for (const auto& [sequence, info] : segments_) file_bytes_ += info.file_bytes;
   want_spare();
 }
 
@@ -119,6 +120,7 @@ void WalImpl::begin_segment(std::uint64_t need) {
   tail_.last_check = writer.last_check();
   SegmentInfo& info = segments_[tail_.segment];
   info.file_bytes = tail_.file_bytes;
+  file_bytes_ += info.file_bytes;
 
   Batch& batch = new_batch();
   batch.write->birth = writer.header();

@@ -144,6 +144,7 @@ class WalImpl final : public Wal {
 
   GroupMap groups_;
   SegmentMap segments_;
+  std::uint64_t file_bytes_ = 0;  // of all segments
   LogTail tail_;
   std::deque<std::unique_ptr<Batch>> queue_;  // the last may be open, the first may be in flight
   std::string spare_buffer_;                  // of a batch that is done, for a later one

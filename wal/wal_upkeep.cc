@@ -48,6 +48,7 @@ void WalImpl::apply_when_durable(const Batch& batch) {
 void WalImpl::retire_unpinned() {
   while (segments_.begin()->first < durable_segment_ && segments_.begin()->second.pins == 0) {
     SegmentFilePtr file = std::move(segments_.begin()->second.file);
+    file_bytes_ -= segments_.begin()->second.file_bytes;
     segments_.erase(segments_.begin());
     if (file->sequence <= abandoned_segment_) {
       disk_.post([store = store_, file = std::move(file)] {
@@ -102,14 +103,10 @@ void WalImpl::write_trims() {
 bool WalImpl::worth_copying(const SegmentInfo& oldest) const {
   if (oldest.live_bytes == 0 || oldest.copy_failed) return false;
   if (segments_.begin()->first < shrunk_segment_) return true;
-  std::uint64_t total = 0;
+  if (file_bytes_ <= options_.total_bytes_max) return false;
   std::uint64_t live = 0;
-  for (const auto& [sequence, info] : segments_) {
-    total += info.file_bytes;
-    live += info.live_bytes;
-  }
-  if (total <= options_.total_bytes_max) return false;
-  if (live <= total / 2 && appended_since_copy_ != 0) return true;
+  for (const auto& [sequence, info] : segments_) live += info.live_bytes;
+  if (live <= file_bytes_ / 2 && appended_since_copy_ != 0) return true;
   return live <= options_.total_bytes_max / 2 || oldest.live_bytes <= oldest.file_bytes / 4;
 }
 
