@@ -90,7 +90,7 @@ bool Core::Impl::has_ready() const {
 Ready Core::Impl::take_ready() {
   start_reads();
   if (feed_due_ && !stopped_) feed_followers();
-  Ready ready = std::exchange(out_, Ready{});
+  Ready ready = std::move(out_);  // That leaves its vectors empty, and it never has a Persist.
   if (wants_persist()) take_persist(ready);
   if (can_hand_to_apply()) take_committed(ready);
   // What is not committed would have to be read back for each follower, and again to be applied.
