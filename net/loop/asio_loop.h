@@ -63,6 +63,8 @@ class AsioLoop final : public wal::Executor, public Clock {
 
   void post(wal::Task task) override;
   void dispatch(wal::Task task) override;
+  /// Runs `task` in a borrowed turn within this call, or else returns false and drops it.
+  [[nodiscard]] bool try_borrow(wal::Task task);
   /// Says whether the loop has work just now. It is only a hint.
   [[nodiscard]] bool is_busy() const;
   /// While the result lives, no turn is borrowed for what is posted after this call.

@@ -81,6 +81,18 @@ class Inbox {
     return Borrowed::kAllDone;
   }
 
+  /// Takes the duty and the turn of a loop that has nothing to do. The caller must then call
+  /// borrow().
+  template <class Predicate>
+  [[nodiscard]] bool borrow_idle(Predicate may_borrow) {
+    const std::lock_guard lock(mutex_);
+    if (own_turn_.load(std::memory_order_acquire) || closed_ || !tasks_.empty() ||
+        duty_taken_.load(std::memory_order_relaxed) || !may_borrow())
+      return false;
+    duty_taken_.store(true, std::memory_order_relaxed);
+    return borrowed_ = true;
+  }
+
   [[nodiscard]] bool is_busy() const {
     return duty_taken_.load(std::memory_order_relaxed) || own_turn_.load(std::memory_order_relaxed);
   }

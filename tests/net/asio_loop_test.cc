@@ -152,6 +152,18 @@ TEST_F(IdleLoop, Dispatch_RunsTheTaskAndWhatItPosts_InsideTheCall) {
   EXPECT_FALSE(loop.on_loop_thread());
 }
 
+TEST_F(IdleLoop, TryBorrow_RunsTheTaskAndWhatItPosts_OrNothingAtAll) {
+  EXPECT_TRUE(loop.try_borrow([&] {
+    loop.post(telling("second"));
+    EXPECT_FALSE(loop.try_borrow(telling("nested")));
+    telling("first")();
+  }));
+  const auto forbidden = loop.forbid_borrowing();
+  EXPECT_FALSE(loop.try_borrow(telling("forbidden")));
+  loop.stop();
+  EXPECT_EQ(told.lines(), (Lines{"first borrowed", "second borrowed"}));
+}
+
 TEST_F(IdleLoop, Dispatch_WhileTheLoopWorks_LeavesTheTaskToIt) {
   loop.post([&] {
     told.add("begun");
