@@ -79,14 +79,22 @@ void Transaction::Run::make_repeatable(Txn& commit) {
 void Transaction::Run::commit(const std::shared_ptr<const Txn>& txn, unsigned failures,
                               Callback<Verdict> done) {
   const bool writes = has_effect(*txn);
-  send(*txn, commit_deadline_, writes ? Committed::kUnknown : Committed::kNo,
-       [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
-         if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
-         self->unsettled_ = false;
-         if (result->succeeded) return done(self->committed(*result));
-         if (!writes) return done(self->without_writes());
-         self->retry(std::move(done));
-       });
+  auto answered = [=, self = shared_from_this(),
+                   done = std::move(done)](Result<TxnResult> result) mutable {
+    if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
+    self->unsettled_ = false;
+    if (result->succeeded) return done(self->committed(*result));
+    if (!writes) return done(self->without_writes());
+    self->retry(std::move(done));
+  };
+  // The first commit of a blocking run is made on its caller's thread. As a blocking call, it can
+  // be a direct write.
+  if (!blocking_ || failures != 0 || options_.stop.stop_possible() || refuse_request())
+    return send(*txn, commit_deadline_, writes ? Committed::kUnknown : Committed::kNo,
+                std::move(answered));
+  Txn timed = *txn;
+  timed.timeout = calls::time_until(driver_, commit_deadline_);
+  answered(kv_.txn(std::move(timed)));
 }
 
 /// Handles a failed commit. The function never runs again while the commit's outcome is unknown

@@ -201,10 +201,15 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   }
 
   void send(Txn txn, calls::Micros deadline, Committed if_cancelled, Callback<TxnResult> done) {
-    if (options_.stop.stop_requested()) return done(calls::cancelled());
-    if (driver_.now() >= deadline_) return done(out_of_time(Errc::kTimeout, "was used up"));
+    if (auto refused = refuse_request()) return done(std::move(*refused));
     txn.timeout = calls::time_until(driver_, deadline);
     kv_.async_txn(std::move(txn), kv_.cancellable(options_.stop, if_cancelled, std::move(done)));
+  }
+
+  [[nodiscard]] std::optional<Error> refuse_request() const {
+    if (options_.stop.stop_requested()) return calls::cancelled();
+    if (driver_.now() >= deadline_) return out_of_time(Errc::kTimeout, "was used up");
+    return std::nullopt;
   }
 
   /// Sends the reads in `wanted_`. A failure or conflict is stored in this Run, not passed to

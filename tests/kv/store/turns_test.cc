@@ -245,6 +245,18 @@ TEST_P(Turns, Writes_WorkOnAStackOf64KiB) {
   ::pthread_attr_destroy(&small);
 }
 
+TEST_P(Turns, CommitOfATransactionFunction_IsWrittenByItsCaller_OnlyIfNoSyncFollows) {
+  Store store = open();
+  const int before = HangingDisk::writes_of_this_thread;
+  const bool is_durable = GetParam() == Storage::kDurable;
+  EXPECT_TRUE(eventually(store, [&] {
+    for (int i = 0; i < 20; ++i)
+      store.transact([](Transaction& t) { t.put("k", t.number("k") + 1); }).value();
+    return is_durable || HangingDisk::writes_of_this_thread > before;
+  }));
+  EXPECT_EQ(HangingDisk::writes_of_this_thread == before, is_durable);
+}
+
 TEST_P(Turns, Caller_WritesTheLogItself_OnlyIfNoSyncFollows) {
   Store store = open();
   const int before = HangingDisk::writes_of_this_thread;
