@@ -249,7 +249,7 @@ class Run {
       leave_to_operator();
       backup_probes_ = play_continuous_backup(world_);
     }
-    if (plan_.nodes == 1 && plan_.request.profile == "swarm") {
+    if (plan_.unsynced || (plan_.nodes == 1 && plan_.request.profile == "swarm")) {
       leave_to_operator();
       storage_ = Storage::kBackgroundSync;
       operator_probes_["unsynced-writes-lost"] = play_unsynced_writes(world_);
@@ -442,7 +442,8 @@ class Run {
   const Plan& plan_;
   Probes probes_;
   std::map<std::string, std::uint64_t> backup_probes_;
-  Storage storage_ = Storage::kDurable;  // from each node's next start on
+  /// It holds from each node's next start on.
+  Storage storage_ = plan_.unsynced ? Storage::kBackgroundSync : Storage::kDurable;
   World world_;
   InvariantRecorder invariants_{world_};
   Nemesis nemesis_;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 #include <string>
-#include <thread>
 #include <type_traits>
 #include <utility>
 #include <variant>
@@ -218,36 +217,57 @@ bool is_brief_write(const First& first, const Others&... /*others*/) {
          std::is_same_v<T, BatchResult>;
 }
 
+/// Returns what calls `(node.*Method)(arguments..., done, who)` later. It takes the arguments.
+template <auto Method, class T, class... Arguments>
+auto node_call(const Store::Impl& store, std::size_t bytes, Arguments&... arguments) {
+  Caller who = store.who;
+  who.terms.blocks_thread = PlainCallScope::active();
+  return [&waiting = store.host->waiting_calls(), bytes, who = std::move(who),
+          ... kept = std::move(arguments)](Node& node, Callback<T> answer) mutable {
+    if (bytes != 0) waiting.leave(bytes);
+    (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
+  };
+}
+
+/// Makes a blocking write on its caller's thread if it can, and otherwise as a task of the loop.
+template <auto Method, class T, class... Arguments>
+void write_plainly(const Store::Impl& store, CallMetrics::Call call, Committed if_dropped,
+                   Callback<T>& done, Arguments&... arguments) {
+  Host& host = *store.host;
+  auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, &host, true);
+  answer->count_as(call);
+  const auto write_directly = [&] {
+    Caller who = store.who;
+    who.terms.blocks_thread = true;
+    who.terms.way = WriteWay::kDirect;
+    answer->begin();
+    (host.node().*Method)(
+        std::move(arguments)...,
+        [kept = std::move(answer)](Result<T>&& result) { kept->give(std::move(result)); },
+        std::move(who));
+  };
+  if (host.try_own_write(std::ref(write_directly))) return;
+  host.post_plain_write(
+      store.task_of(std::move(answer), node_call<Method, T>(store, 0, arguments...)));
+}
+
 /// Runs `(node.*Method)(arguments..., done, who)` on the loop, unless too many calls are queued.
 /// Blocking calls and calls without a payload, such as a lock renewal, are exempt from that limit.
 template <auto Method, class T, class... Arguments>
 void call_node(const Store::Impl& store, CallMetrics::Call call, Committed if_dropped,
                Callback<T>& done, Arguments&... arguments) {
   const bool is_plain = PlainCallScope::active();
+  if (is_plain && is_brief_write<T>(arguments...) && only_wakes(done))
+    return write_plainly<Method>(store, call, if_dropped, done, arguments...);
   const std::size_t bytes = is_plain || store.is_inner ? 0 : (waiting_bytes(arguments) + ...);
-  WaitingCalls& waiting = store.host->waiting_calls();
-  if (bytes != 0 && !waiting.admit(bytes)) {
+  if (bytes != 0 && !store.host->waiting_calls().admit(bytes)) {
     const auto refuse = [](Node&, const Callback<T>& answer) {
       answer(overloaded("too many calls wait for the store: wait for answers before making more"));
     };
     return store.async<T>(Committed::kNo, std::move(done), refuse, call);
   }
-  const bool is_plain_write = is_plain && is_brief_write<T>(arguments...) && only_wakes(done);
-  auto begin = [&waiting, bytes, is_plain, who = store.who, ... kept = std::move(arguments)](
-                   Node& node, Callback<T> answer) mutable {
-    if (bytes != 0) waiting.leave(bytes);
-    who.terms.blocks_thread = is_plain;
-    (node.*Method)(std::move(kept)..., std::move(answer), std::move(who));
-  };
-  if (!is_plain_write) return store.async<T>(if_dropped, std::move(done), std::move(begin), call);
-  auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, store.host.get(), true);
-  answer->count_as(call);
-  // If another thread runs this write, there are concurrent writes, so let it share their batch.
-  store.host->run_plain_write([host = store.host.get(), caller = std::this_thread::get_id(),
-                               submit =
-                                   store.task_of(std::move(answer), std::move(begin))]() mutable {
-    caller == std::this_thread::get_id() ? host->node().run_straight(std::ref(submit)) : submit();
-  });
+  store.async<T>(if_dropped, std::move(done), node_call<Method, T>(store, bytes, arguments...),
+                 call);
 }
 
 }  // namespace

@@ -363,14 +363,18 @@ std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl) {
       static_cast<std::uint64_t>(ttl.count()), std::numeric_limits<std::uint32_t>::max()));
 }
 
+bool is_plain_write(const Command& command) {
+  return command.kind == CommandKind::kWrite && level_of(command) == kFirstLevel &&
+         command.idempotency_key.empty();
+}
+
 bool is_plain_batch(const Command& command) {
   constexpr std::size_t kOperationsMin = 64;  // fewer are applied in a small part of a sync's time
   const auto is_put = [](const Operation& one) { return one.kind == Operation::Kind::kPut; };
   const Condition& condition = command.condition;
-  return command.kind == CommandKind::kWrite && command.operations.size() >= kOperationsMin &&
-         level_of(command) == kFirstLevel && !condition.if_absent && condition.if_revision == 0 &&
-         !command.return_previous && command.session.client == 0 &&
-         command.idempotency_key.empty() && command.auth_revision == 0 &&
+  return command.operations.size() >= kOperationsMin && is_plain_write(command) &&
+         !condition.if_absent && condition.if_revision == 0 && !command.return_previous &&
+         command.session.client == 0 && command.auth_revision == 0 &&
          std::ranges::all_of(command.operations, is_put);
 }
 

@@ -151,6 +151,10 @@ struct Command {
   return command.fence || !command.requirements.empty();
 }
 
+/// Says whether the command is a write of the first feature level without an idempotency key. Such
+/// a command is the same as what its bytes decode to.
+[[nodiscard]] bool is_plain_write(const Command& command);
+
 /// Says whether the command is a large batch of puts that asks for nothing else. Its client is told
 /// only the revision, and only a group's state can refuse it (Engine::takes_plain_batches()).
 [[nodiscard]] bool is_plain_batch(const Command& command);

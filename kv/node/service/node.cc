@@ -82,6 +82,22 @@ TraceContext::Working time_and_trace(Services& parts, Timed what, Caller& who, C
   return parts.tracer.follow(std::move(trace), done);
 }
 
+/// Passes a put, a remove or a batch to the gate. It consumes `done` and `who`.
+template <class T>
+void submit_write(Services& parts, CommandCall&& call, const WriteOptions& options,
+                  Callback<T>& done, Caller& who) {
+  const raft::GroupId group = group_for(call.command, 0, parts.routes);
+  const auto traced = time_and_trace(parts, {"write", options.explain, group}, who, done);
+  auto answered = [done = std::move(done)](Result<Answer>&& answer) {
+    if (!answer) return done(answer.error());
+    if (answer->error) return done(refusal_of(*answer));
+    give_result(done, *answer);
+  };
+  name_revision(who, options.min_revision);
+  call.timeout = options.timeout;
+  pass_gate(parts, std::move(call), std::move(who), std::move(answered));
+}
+
 /// Calls `done` once the local replica has applied the committed `revision`, or the wait fails.
 void await_revision(Services& parts, raft::GroupId group, Revision revision, Micros deadline,
                     std::function<void()> done) {
@@ -149,38 +165,18 @@ void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
             std::move(done));
 }
 
-template <class T>
-void Node::write_command(Command&& command, const WriteOptions& options, Callback<T>&& done,
-                         Caller who) {
-  const raft::GroupId group = group_for(command, 0, parts_->routes);
-  const auto traced = time_and_trace(*parts_, {"write", options.explain, group}, who, done);
-  auto answered = [done = std::move(done)](Result<Answer>&& answer) {
-    if (!answer) return done(answer.error());
-    if (answer->error) return done(refusal_of(*answer));
-    give_result(done, *answer);
-  };
-  name_revision(who, options.min_revision);
-  submit(std::move(command), 0, options.timeout, std::move(answered), std::move(who));
-}
-
-void Node::run_straight(const std::function<void()>& submit) {
-  parts_->driver.run_straight(submit);
-}
-
 void Node::put(std::string key, std::string value, WriteOptions options, Callback<PutResult> done,
                Caller who) {
-  write_command<PutResult>(put_command(std::move(key), std::move(value), options), options,
-                           std::move(done), std::move(who));
+  submit_write(*parts_, {{}, put_command(std::move(key), std::move(value), options)}, options, done,
+               who);
 }
 
 void Node::remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who) {
-  write_command<RemoveResult>(remove_command(std::move(key), options), options, std::move(done),
-                              std::move(who));
+  submit_write(*parts_, {{}, remove_command(std::move(key), options)}, options, done, who);
 }
 
 void Node::write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who) {
-  write_command<BatchResult>(batch_command(std::move(batch), options), options, std::move(done),
-                             std::move(who));
+  submit_write(*parts_, {{}, batch_command(std::move(batch), options)}, options, done, who);
 }
 
 void Node::client_command(Command&& command, std::uint32_t partition, Timeout timeout,

@@ -67,10 +67,6 @@ class Node {
            Caller who = {});
   void remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who = {});
   void write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who = {});
-  /// Runs `submit`, which makes one write. If the node is standalone and idle, it then logs,
-  /// applies and answers that write as far as it can without waiting for another thread. Must not
-  /// be called from within the node's own code or callbacks.
-  void run_straight(const std::function<void()>& submit);
   void remove_prefix(std::string prefix, RemovePrefixOptions options,
                      Callback<RemovePrefixResult> done, Caller who = {});
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});
@@ -199,9 +195,6 @@ class Node {
   Node(const NodeSeams& seams, Options options);
   void submit(Command&& command, std::uint32_t partition, Timeout timeout, Callback<Answer>&& done,
               Caller who);
-  template <class T>
-  void write_command(Command&& command, const WriteOptions& options, Callback<T>&& done,
-                     Caller who);
 
   const std::unique_ptr<Services> parts_;
   const std::unique_ptr<Shutdown> shutdown_;

@@ -54,8 +54,8 @@ struct Services : NodeParts {
   ConflictQueue conflicts{runtime, replicas, storage};
   WritePacer pacer{runtime, ticker, replicas, merges, round_trips};
   CatchUpPacer catch_up_pacer{runtime, upkeep.log(), pacer};
-  Writes writes{life,   runtime, membership, routes,    storage, replicas, links,
-                levels, router,  forwarder,  conflicts, pacer,   map_waits};
+  Writes writes{life,   runtime, membership, routes,    storage, replicas,  links,
+                levels, router,  forwarder,  conflicts, pacer,   map_waits, driver};
   AnswerMemory answer_memory{life, runtime, membership, reads.budget(Reads::Large::kLogged)};
   WriteRouter write_router{routes, writes, answer_memory, write_detours()};
 

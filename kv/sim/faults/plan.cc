@@ -66,6 +66,7 @@ class Draw {
     const bool crowded = !profile_.workloads.empty() || profile_.backs_up;
     if (crowded && plan_.nodes > 4) plan_.nodes = plan_.nodes == 5 ? 4 : 3;
     plan_.nodes = plan_.request.nodes.value_or(plan_.nodes);
+    plan_.unsynced = profile_.unsynced && plan_.nodes == 1;
     const std::uint64_t some = r.between(2, profile_.partitioned ? 5 : crowded ? 2 : 8);
     const bool many = chance(r, profile_.heals ? 800 : 300) || profile_.partitioned;
     plan_.partitions = static_cast<std::uint32_t>(many && !profile_.small ? some : 1);

@@ -84,6 +84,8 @@ struct Plan {
   Time shift{0}, rest{0};
   /// At the end only a fully connected majority is healed, and the rest stays broken for good.
   bool heal_core_only = false;
+  /// The node runs with Storage::kBackgroundSync.
+  bool unsynced = false;
   /// Once all is judged, one node goes on without the others, and they come back (ghosts.h).
   bool ghosts = false;
   /// Once all is judged, the cluster meets an operator's mishaps (mishaps.h).

@@ -410,6 +410,19 @@ Profile bulk_profile() {
   return p;
 }
 
+Profile unsynced_profile() {
+  using enum Fault;
+  using enum WorkloadKind;
+  Profile p = crowded("unsynced", "direct writes to a node alone, which syncs its log later",
+                      {kTransactions, kWatches, kLeases, kLocks, kPast}, {});
+  p.faults = {kKill,     kStop,     kKillWhileStopping, kRestartStorm, kPause,      kSlowNode,
+              kWallJump, kSlowSync, kDiskHang,          kDiskFull,     kOutOfMemory};
+  p.nodes = 1;
+  p.levels = Levels::kNewest;
+  p.unsynced = true;
+  return p;
+}
+
 Profile slow_merges_profile() {
   Profile p =
       crowded("slow-merges", "writers that outrun compactions, beside reads, leases and locks",
@@ -451,6 +464,7 @@ std::vector<Profile> by_feature() {
       wrong_clocks_profile(),
       order_profile(),
       bulk_profile(),
+      unsynced_profile(),
       slow_merges_profile(),
       partitions_profile(),
       resharding_profile(),

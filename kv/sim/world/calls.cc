@@ -62,12 +62,7 @@ CallPtr<T> World::call(NodeId at, std::function<void(Node&, Callback<T>)> begin)
     pending->begun = true;
     auto guard = std::make_shared<Guard>();
     guard->pending = pending;
-    const auto submit = [&] {
-      begin(*node, [guard](Result<T> answer) { guard->pending->finish(std::move(answer)); });
-    };
-    constexpr bool kIsWrite = std::is_same_v<T, PutResult> || std::is_same_v<T, RemoveResult> ||
-                              std::is_same_v<T, BatchResult>;
-    kIsWrite && pending->number % 4 != 0 ? node->run_straight(submit) : submit();
+    begin(*node, [guard](Result<T> answer) { guard->pending->finish(std::move(answer)); });
   });
   return call;
 }
@@ -81,20 +76,28 @@ template CallPtr<StateReport> World::call(NodeId,
 template CallPtr<std::uint64_t> World::call(NodeId,
                                             std::function<void(Node&, Callback<std::uint64_t>)>);
 
+WriteWay World::next_way() const {
+  const std::uint64_t every = options_.posts_every;
+  return every != 0 && (last_call_ + 1) % every == 0 ? WriteWay::kPosted : WriteWay::kDirect;
+}
+
 CallPtr<PutResult> World::put(NodeId at, std::string key, std::string value, WriteOptions options,
                               Caller who) {
+  who.terms.way = next_way();
   return call<PutResult>(at, [=](Node& node, Callback<PutResult> done) {
     node.put(key, value, options, std::move(done), who);
   });
 }
 
 CallPtr<RemoveResult> World::remove(NodeId at, std::string key, WriteOptions options, Caller who) {
+  who.terms.way = next_way();
   return call<RemoveResult>(at, [=](Node& node, Callback<RemoveResult> done) {
     node.remove(key, options, std::move(done), who);
   });
 }
 
 CallPtr<BatchResult> World::write(NodeId at, WriteBatch batch, WriteOptions options, Caller who) {
+  who.terms.way = next_way();
   return call<BatchResult>(at, [=](Node& node, Callback<BatchResult> done) {
     node.write(batch, options, std::move(done), who);
   });

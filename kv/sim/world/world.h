@@ -50,6 +50,8 @@ struct WorldOptions {
   /// How fast the nodes write their tables; 0: it takes no time.
   std::uint64_t merge_bytes_per_second = 0;
   bool members_apply_on_loop = false;  // See NodeSeams.
+  /// Writes ask for WriteWay::kDirect, but for every so many calls; 0 makes no exception.
+  std::uint64_t posts_every = 4;
 };
 
 /// What became of a call. A crash of the node that held it leaves the outcome unknown.
@@ -240,6 +242,8 @@ class World {
  private:
   static constexpr const char* kPowerWentText = "the power went during the start";
 
+  [[nodiscard]] WriteWay next_way() const;
+
   struct Life;
   class Witness;
   struct Member {
@@ -317,6 +321,7 @@ CallPtr<typename R::Reply> World::request(NodeId at, R request, Caller who) {
   typed->at = at;
   typed->invoked = now();
   const auto reply = std::make_shared<Reply>();
+  who.terms.way = next_way();
   const auto carrier = call<bool>(at, [reply, request = std::move(request), who = std::move(who)](
                                           Node& node, Callback<bool> done) {
     node.request(

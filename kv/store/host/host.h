@@ -107,8 +107,10 @@ class Host : public std::enable_shared_from_this<Host> {
       broken(std::current_exception());
     }
   }
-  /// Runs a plain write's task. In a store without sockets the caller may borrow the loop's turn.
-  void run_plain_write(wal::Task task);
+  /// Runs a blocking write on its caller's thread, if that may borrow the loop's turn now.
+  [[nodiscard]] bool try_own_write(const wal::Task& write);
+  /// Queues a blocking write. Another caller may run it, in a batch with its own.
+  void post_plain_write(wal::Task task);
   /// Does what run() does, but a keep-alive of another thread may wait while the node gathers them.
   void run_keep_alive(wal::Task task) {
     loop_.on_loop_thread() ? run(std::move(task)) : keep_alives_.post(std::move(task));

@@ -58,7 +58,7 @@ class OneAnswer {
       return defer(std::move(result));
     if (!result && embedder_ != nullptr) result = in_programs_terms(std::move(result).error());
     auto done = std::exchange(done_, nullptr);
-    if (embedder_ == nullptr) {
+    if (embedder_ == nullptr || only_wakes_) {
       done(std::move(result));
     } else {
       embedder_->call_out([&] {

@@ -8,9 +8,9 @@ cairn_test(kv_sim_parts_test LIBS cairn::sim LABELS unit simulated
   SOURCES history_test.cc network_test.cc parts_test.cc report_test.cc)
 cairn_test(kv_sim_test LIBS cairn::sim TIMEOUT 900 LABELS unit simulated
   SOURCES cluster_test.cc branches.cc crash_test.cc damage_test.cc founding_test.cc
-    drain_test.cc full_disk_test.cc lease_test.cc member_test.cc operator_test.cc
-    partition_test.cc power_sweep_test.cc quiet_test.cc replay_test.cc retired_replica_test.cc
-    snapshot_test.cc states_test.cc)
+    direct_write_test.cc drain_test.cc full_disk_test.cc lease_test.cc member_test.cc
+    operator_test.cc partition_test.cc power_sweep_test.cc quiet_test.cc replay_test.cc
+    retired_replica_test.cc snapshot_test.cc states_test.cc)
 cairn_test(kv_sim_half_broken_test LIBS cairn::sim LABELS unit simulated
   SOURCES half_broken_test.cc health_test.cc)
 cairn_test(kv_sim_broken_links_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

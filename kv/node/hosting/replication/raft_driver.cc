@@ -1,6 +1,7 @@
 #include "kv/node/hosting/replication/raft_driver.h"
 
 #include <algorithm>
+#include <boost/container/small_vector.hpp>
 #include <iterator>
 #include <memory>
 #include <string>
@@ -35,7 +36,9 @@ void RaftDriver::process_ready() {
   release_writes(interval);
   std::vector<PersistUnderWay> persists;
   for (int pass = 0; pass < kPassesMax && !dirty_.empty(); ++pass) {
-    for (Replica* replica : std::exchange(dirty_, {})) {
+    const boost::container::small_vector<Replica*, 8> due(dirty_.begin(), dirty_.end());
+    dirty_.clear();
+    for (Replica* replica : due) {
       is_dirty_[replica->group()] = 0;
       replica->pump(persists);
     }
@@ -55,27 +58,27 @@ void RaftDriver::process_ready() {
   ticker_.reconsider();
 }
 
-void RaftDriver::run_straight(const std::function<void()>& submit) {
-  if (pump_scheduled_ || runtime_.seams().transport != nullptr || !life_.works()) return submit();
-  pump_scheduled_ = true;  // process_ready() follows below
-  submit();
-  if (dirty_.size() == 1 && dirty_.front()->waiting() == 1 && written_.empty() && life_.works())
-    commit_and_apply(*dirty_.front());
-  if (pump_scheduled_) process_ready();
+bool RaftDriver::is_idle_alone(const Replica& replica) const {
+  return runtime_.seams().transport == nullptr && life_.works() && !pump_scheduled_ &&
+         written_.empty() && replica.waiting() == 0;
 }
 
-/// Logs, commits and applies a write inline, instead of posting a task for each step. The replica
-/// stays dirty, so process_ready() resumes at any step that cannot run at once.
-void RaftDriver::commit_and_apply(Replica& replica) {
+/// The replica stays dirty, so process_ready() goes on from any step that would have to wait.
+void RaftDriver::write_directly(Replica& replica, const Command& command, Micros deadline,
+                                Replica::ProposeDone done) {
+  pump_scheduled_ = true;  // process_ready() follows below
+  replica.propose_entry(encode_entry(command), deadline, std::move(done), is_plain_batch(command));
   release_writes(Micros{0});
-  replica.pump(written_);
-  if (written_.size() != 1 || !storage_.commit_now()) return;
-  PersistUnderWay stored = std::move(written_.front());
-  written_.clear();
-  replica.persisted(stored.token, std::move(stored.messages_after));
-  log_write_begun_();
-  replica.pump(written_);
-  storage_.apply().apply_now();
+  replica.take_output(written_);
+  if (written_.size() == 1 && storage_.commit_now()) {
+    PersistUnderWay stored = std::move(written_.front());
+    written_.clear();
+    replica.persisted(stored.token, std::move(stored.messages_after));
+    log_write_begun_();
+    replica.take_output(written_);
+    storage_.apply().apply_now(replica.last(), command);
+  }
+  if (pump_scheduled_) process_ready();
 }
 
 void RaftDriver::release_writes(Micros interval) {
@@ -126,7 +129,7 @@ void RaftDriver::commit_written() {
 void RaftDriver::entries_applied(const std::vector<ApplyResult>& results) {
   if (life_.ended()) return;
   if (runtime_.seams().witness != nullptr) runtime_.seams().witness->applied(results);
-  std::vector<Replica*> touched;
+  boost::container::small_vector<Replica*, 8> touched;
   for (const ApplyResult& result : results) {
     Replica* r = replicas_.find(result.group);
     if (r == nullptr) continue;

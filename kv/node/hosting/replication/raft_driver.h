@@ -55,8 +55,11 @@ class RaftDriver final : public ReplicaHost {
   void process_ready();
   /// Runs process_ready() after the tasks that are queued on the event loop.
   void schedule_ready();
-  /// Runs `submit`, then logs and applies its write inline if possible (Node::run_straight()).
-  void run_straight(const std::function<void()>& submit);
+  /// Says whether the node has no peers, and the replica would log and apply a proposal next.
+  [[nodiscard]] bool is_idle_alone(const Replica& replica) const;
+  /// Makes a direct write (WriteWay) to a replica that is_idle_alone().
+  void write_directly(Replica& replica, const Command& command, Micros deadline,
+                      Replica::ProposeDone done);
   /// Syncs the replicas' pending log writes, and then notifies the replicas.
   void commit_written();
   /// Notes that a peer's entries will be written in the next turn of the loop, so that other writes
@@ -115,7 +118,6 @@ class RaftDriver final : public ReplicaHost {
     return runtime_.cluster_clock().newest_revision();
   }
 
-  void commit_and_apply(Replica& replica);
   /// Decides whether the batched writes are proposed in this turn of the event loop. `interval` is
   /// the result of round_interval().
   void release_writes(Micros interval);

@@ -97,6 +97,7 @@ void ApplyStage::kick(bool hurried) {
 void ApplyStage::push_pending() {
   const std::size_t bytes = std::exchange(pending_bytes_, 0);
   const bool halved = std::exchange(hurried_, false) && bytes >= kHalvedBytesMin;
+  if (pending_.empty()) return;  // It keeps its memory.
   Batch rest = std::exchange(pending_, {});
   const std::ptrdiff_t piece = halved ? std::min(kBatchMax, (std::ssize(rest) + 1) / 2) : kBatchMax;
   for (auto from = rest.begin(); from != rest.end();) {
@@ -127,10 +128,15 @@ void ApplyStage::start_batch(Batch batch, std::size_t bytes) {
   note_cost(begun);
 }
 
-void ApplyStage::apply_now() {
-  if (stopped_ || batches_under_way_ > 0 || pending_.empty() ||
-      !applies_here(pending_, pending_bytes_) || *failure_)
+void ApplyStage::apply_now(raft::Index index, const Command& command) {
+  if (stopped_ || batches_under_way_ > 0 || pending_.size() != 1 ||
+      pending_.front().entry.index != index)
     return;
+  if (is_plain_write(command)) pending_.front().command = &command;
+  if (!applies_here(pending_, pending_bytes_) || *failure_) {
+    pending_.front().command = nullptr;
+    return;
+  }
   ++batches_under_way_;
   const auto begun = on_home_->clock.monotonic();
   auto results = engine_->apply(pending_);
@@ -146,7 +152,7 @@ void ApplyStage::note_cost(std::chrono::microseconds begun) {
   here_cost_ += (std::min(on_home_->clock.monotonic() - begun, 4 * kHereCostMax) - here_cost_) / 8;
 }
 
-bool ApplyStage::applies_here(const Batch& batch, std::size_t bytes) {
+bool ApplyStage::applies_here(Batch& batch, std::size_t bytes) {
   if (!on_home_ || bytes > kHereBytesMax) return false;
   // The engine can tell only of its next entry whether that reads a table.
   if (batch.size() > (on_home_->has_peers ? 1 : kHereMax)) return false;
@@ -154,18 +160,27 @@ bool ApplyStage::applies_here(const Batch& batch, std::size_t bytes) {
     here_cost_ -= here_cost_ / 64;  // home gets another chance
     return false;
   }
-  return elsewhere_->load(std::memory_order_acquire) == 0 && on_home_->disk_keeps_up() &&
-         std::ranges::all_of(batch, [this](const ApplyItem& item) { return is_brief(item); });
+  if (elsewhere_->load(std::memory_order_acquire) != 0 || !on_home_->disk_keeps_up()) return false;
+  const Command* command = nullptr;
+  for (const ApplyItem& item : batch)
+    if (!is_brief(item.group, command = command_of(item))) return false;
+  batch.back().command = command;  // Home applies it now, so the engine need not decode it again.
+  return true;
 }
 
-bool ApplyStage::is_brief(const ApplyItem& item) {
-  if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return !on_home_->has_peers;
+const Command* ApplyStage::command_of(const ApplyItem& item) {
+  if (item.command != nullptr) return item.command;
+  if (item.entry.kind != raft::EntryKind::kCommand || !item.entry.data) return nullptr;
   const auto entry = split_entry(*item.entry.data);
-  if (!entry || !decode_command(entry->command, looked_at_, Values::kInPlace))
-    return !on_home_->has_peers;
-  if (on_home_->has_peers) return engine_->applies_from_memory(item.group, looked_at_);
+  return entry && decode_command(entry->command, looked_at_, Values::kInPlace) ? &looked_at_
+                                                                               : nullptr;
+}
+
+bool ApplyStage::is_brief(raft::GroupId group, const Command* command) {
+  if (command == nullptr) return !on_home_->has_peers;
+  if (on_home_->has_peers) return engine_->applies_from_memory(group, *command);
   // Nobody knows how many keys a range has.
-  return looked_at_.kind != CommandKind::kRemovePrefix && !is_range_txn(looked_at_);
+  return command->kind != CommandKind::kRemovePrefix && !is_range_txn(*command);
 }
 
 void ApplyStage::post(wal::Task work) {

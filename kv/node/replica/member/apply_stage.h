@@ -49,8 +49,9 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   /// `hurried`: somebody waits. Else a small batch gathers on, to be set going by a later kick: two
   /// wake-ups are dearer than what they would carry.
   void kick(bool hurried);
-  /// Applies what is queued, and reports it within this call, if home may apply it.
-  void apply_now();
+  /// Applies the entry at `index`, which was made of `command`, and reports it within this call.
+  /// Does nothing unless that entry alone is queued, and home may apply it.
+  void apply_now(raft::Index index, const Command& command);
   /// What is added of this group from here on waits until it is raised past it or released; the
   /// last index added before, 0: none was.
   [[nodiscard]] raft::Index hold(raft::GroupId group);
@@ -87,8 +88,10 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   void let_go(Held& held);
   void push_pending();
   void start_batch(Batch batch, std::size_t bytes);
-  [[nodiscard]] bool applies_here(const Batch& batch, std::size_t bytes);
-  [[nodiscard]] bool is_brief(const ApplyItem& item);
+  [[nodiscard]] bool applies_here(Batch& batch, std::size_t bytes);
+  /// Returns null if the entry has no command that can be read. The next call ends the result.
+  [[nodiscard]] const Command* command_of(const ApplyItem& item);
+  [[nodiscard]] bool is_brief(raft::GroupId group, const Command* command);
   void note_cost(std::chrono::microseconds begun);
   void finished(boost::system::result<std::vector<ApplyResult>> results);
 

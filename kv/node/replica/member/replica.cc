@@ -159,6 +159,13 @@ void Replica::pump(std::vector<PersistUnderWay>& persists) {
     host_.hurry_apply();
 }
 
+void Replica::take_output(std::vector<PersistUnderWay>& persists) {
+  if (frozen_) return;
+  (void)awake();
+  propose_gathered();
+  carry_out(core_.take_ready(), persists);
+}
+
 void Replica::apply_promptly() {
   constexpr Micros kPromptFor = std::chrono::milliseconds{20};
   if (std::exchange(prompt_until_, host_.now() + kPromptFor).count() == 0) host_.mark_dirty(*this);

@@ -255,6 +255,8 @@ class Replica {
 
   /// One turn: proposes what was gathered, takes the core's Readys, and adds its Persists.
   void pump(std::vector<PersistUnderWay>& persists);
+  /// Does only the part of pump() that moves a proposal on. A whole turn must follow.
+  void take_output(std::vector<PersistUnderWay>& persists);
   void persisted(raft::PersistToken token, std::vector<raft::Message> messages_after);
   void was_applied(const ApplyResult& result);
   /// After the results of one batch: tells the core, and lets reads go on.

@@ -28,24 +28,26 @@ class WriteRouter {
       : routes_(routes), writes_(writes), memory_(memory), detours_(std::move(detours)) {}
 
   /// Routes the command. `group` owns the command's first key, or is its explicit target.
-  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done) {
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done,
+              WriteWay way = WriteWay::kPosted) {
     if (command.kind == CommandKind::kTxn)
-      return keep_lifetimes(group, std::move(command), deadline, std::move(done));
-    route(group, std::move(command), deadline, std::move(done));
+      return keep_lifetimes(group, std::move(command), deadline, std::move(done), way);
+    route(group, std::move(command), deadline, std::move(done), way);
   }
 
  private:
   /// Submits a transaction, whose adds keep their keys' lifetimes unless they are given others.
   void keep_lifetimes(raft::GroupId group, Command&& command, Micros deadline,
-                      Callback<Answer> done);
+                      Callback<Answer> done, WriteWay way);
   void reserve_answer(raft::GroupId group, Command&& command, Micros deadline,
-                      Callback<Answer> done);
-  void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done) {
+                      Callback<Answer> done, WriteWay way);
+  void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done,
+             WriteWay way) {
     if (spans_partitions(command, routes_.map()))
       return detours_.across_partitions(std::move(command), deadline, std::move(done));
     if (level_of(command) >= kCoordinationLevel && routes_.partitions() != 1)
       return detours_.after_prerequisites(group, std::move(command), deadline, std::move(done));
-    writes_.submit(group, std::move(command), deadline, std::move(done));
+    writes_.submit(group, std::move(command), deadline, std::move(done), way);
   }
 
   const Routes& routes_;

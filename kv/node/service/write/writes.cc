@@ -32,31 +32,31 @@ Refusal not_leading(NodeNumber leader) {
   return {Error(Errc::kNoLeader, "the asked node does not lead the partition"), leader};
 }
 
-void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
-                    Callback<Answer> done) {
+void Writes::submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done,
+                    WriteWay way) {
   const bool follows_keys =
       command.kind == CommandKind::kRemovePrefix ||
       (command.kind == CommandKind::kTable && concerns_all_partitions(command));
   // Do not retry a command with an epoch: it is valid only for that version of the partition map.
   if (!follows_keys || command.epoch != 0)
-    return submit_once(group, std::move(command), deadline, std::move(done));
+    return submit_once(group, std::move(command), deadline, std::move(done), way);
   map_waits_.repeat<Answer>(
       deadline,
       [=, this](Callback<Answer> ended) {
-        submit_once(group, Command(command), deadline, std::move(ended));
+        submit_once(group, Command(command), deadline, std::move(ended), WriteWay::kPosted);
       },
       std::move(done), [this] { return !refuse_changes(life_, membership_); });
 }
 
 void Writes::submit_once(raft::GroupId group, Command&& command, Micros deadline,
-                         Callback<Answer>&& done) {
+                         Callback<Answer>&& done, WriteWay way) {
   if (runtime_.trace().sampled()) trace_step(runtime_, name_in_trace(command), group, done);
   if (command.epoch == 0) command.epoch = routes_.epoch();
   keep_answer(command);
   const Replica* const here = replicas_.find(group);
   const auto cost =
       here != nullptr && here->leads() ? pacer_.must_wait(*here, command) : std::nullopt;
-  if (!cost) return propose(group, std::move(command), deadline, std::move(done));
+  if (!cost) return propose(group, std::move(command), deadline, std::move(done), way);
   using Wait = WritePacer::Wait;
   const bool brief = command.session.client != 0 || is_step_of_commit(command);
   const Wait otherwise = command.blocks_thread ? Wait::kEvenIfFull : Wait::kUntilDeadline;
@@ -65,12 +65,12 @@ void Writes::submit_once(raft::GroupId group, Command&& command, Micros deadline
                done = std::move(done)](std::optional<Error> refused) mutable {
                 if (!refused) refused = refuse_changes(life_, membership_);
                 if (refused) return done(std::move(*refused));
-                propose(group, std::move(command), deadline, std::move(done));
+                propose(group, std::move(command), deadline, std::move(done), WriteWay::kPosted);
               });
 }
 
 void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
-                     Callback<Answer>&& done) {
+                     Callback<Answer>&& done, WriteWay way) {
   Replica* r = replicas_.find(group);
   if (auto refused = levels_.admit(command, r)) return done(std::move(*refused));
   if (r == nullptr || !r->leads()) {
@@ -79,18 +79,18 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
     return;
   }
   if (auto refused = refusal_at_leader(group, command)) return done(std::move(*refused));
-  r->propose_entry(
-      encode_entry(command), deadline,
-      [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
-        pacer_.answered();
-        if (result.kind != ProposeResult::Kind::kAnswer)
-          not_proposed(group, deadline, result, done);
-        else if (result.command.empty())
-          done(std::move(result.answer));
-        else
-          met_lock(group, deadline, std::move(result), done);
-      },
-      is_plain_batch(command));
+  auto answered = [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
+    pacer_.answered();
+    if (result.kind != ProposeResult::Kind::kAnswer)
+      not_proposed(group, deadline, result, done);
+    else if (result.command.empty())
+      done(std::move(result.answer));
+    else
+      met_lock(group, deadline, std::move(result), done);
+  };
+  if (way == WriteWay::kDirect && driver_.is_idle_alone(*r))
+    return driver_.write_directly(*r, command, deadline, std::move(answered));
+  r->propose_entry(encode_entry(command), deadline, std::move(answered), is_plain_batch(command));
 }
 
 std::optional<Result<Answer>> Writes::refusal_at_leader(raft::GroupId group,

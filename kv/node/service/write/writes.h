@@ -6,11 +6,13 @@
 
 #include "kv/cluster/membership.h"
 #include "kv/command/codec/command.h"
+#include "kv/node/access/caller.h"
 #include "kv/node/hosting/disk/node_storage.h"
 #include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/peer_links.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/peers/router.h"
+#include "kv/node/hosting/replication/raft_driver.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/replica/member/lifecycle.h"
 #include "kv/node/replica/member/replica.h"
@@ -36,7 +38,7 @@ class Writes {
   Writes(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
          const Routes& routes, NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
          FeatureLevels& levels, Router& router, Forwarder& forwarder, ConflictQueue& conflicts,
-         WritePacer& pacer, MapWaits& map_waits)
+         WritePacer& pacer, MapWaits& map_waits, RaftDriver& driver)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
@@ -49,12 +51,14 @@ class Writes {
         forwarder_(forwarder),
         conflicts_(conflicts),
         pacer_(pacer),
-        map_waits_(map_waits) {}
+        map_waits_(map_waits),
+        driver_(driver) {}
 
   /// Submits the command to the group's log. A command without an epoch gets the current map's. A
   /// command that concerns_all_partitions() or deletes a prefix waits here while keys move. Any
   /// other command may fail because its keys have moved.
-  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done,
+              WriteWay way = WriteWay::kPosted);
   /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                   const Command& command, Micros deadline);
@@ -63,10 +67,11 @@ class Writes {
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
-  void submit_once(raft::GroupId group, Command&& command, Micros deadline,
-                   Callback<Answer>&& done);
+  void submit_once(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done,
+                   WriteWay way);
   /// propose() and propose_for_peer() propose a write that the WritePacer has let through.
-  void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
+  void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done,
+               WriteWay way);
   void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline);
   /// Returns the conflict or the error of a write that the leader here must not propose now.
@@ -102,6 +107,7 @@ class Writes {
   ConflictQueue& conflicts_;
   WritePacer& pacer_;
   MapWaits& map_waits_;
+  RaftDriver& driver_;
 
   Refused refused_;
   std::uint64_t failed_ = 0;

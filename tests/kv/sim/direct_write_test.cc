@@ -1,0 +1,111 @@
+// A direct write and a posted one differ only in who does the work, and when.
+#include <sstream>
+
+#include "tests/kv/sim/story.h"
+
+namespace cairn::kv::sim {
+namespace {
+
+/// Makes the seed's writes at a lone node, and notes all that they leave behind.
+class Transcript final : public Observer {
+ public:
+  Transcript(std::uint64_t seed, Storage storage, WriteWay way)
+      : story_(options(seed, storage, way)) {
+    story_.world.observe(this);
+    EXPECT_TRUE(story_.up());
+    raft::Random random(seed);
+    for (int i = 0; i < kWrites; ++i) {
+      // Revisions and deadlines come from the clock, so both ways must begin in the same
+      // millisecond.
+      story_.world.run_for(seconds{10} + i * Time(7'000) + Time(300) - story_.world.now());
+      write(random, i);
+    }
+    StateBuckets hash = story_.world.node(1).engine()->state_buckets(1, &hashed_at_);
+    lines.push_back(testing::PrintToString(hash) + " " + story_.world.digest(1));
+    story_.world.dismiss(this);
+  }
+
+  static constexpr int kWrites = 150;
+  std::vector<std::string> lines;
+  int answered_in_one_task = 0;
+
+ private:
+  static WorldOptions options(std::uint64_t seed, Storage storage, WriteWay way) {
+    WorldOptions world = Story::options(seed, 1, [storage](Options& options) {
+      options.storage = storage;
+      options.caller_syncs = storage == Storage::kDurable;
+    });
+    world.posts_every = way == WriteWay::kDirect ? 0 : 1;
+    world.wall_offset_ms_max = 0;
+    world.home = world.log = world.apply = world.read = {kTask, kTask, 0, kTask};
+    return world;
+  }
+
+  void on_committed(const EntriesCommitted& committed) override {
+    for (const raft::Entry& entry : committed.entries)
+      lines.push_back("entry " + std::to_string(entry.index) + " " +
+                      (entry.data ? *entry.data : ""));
+  }
+
+  void write(raft::Random& random, int number) {
+    const auto any_key = [&random] { return "key" + std::to_string(random.between(0, 7)); };
+    const std::string key = any_key(), other = any_key() + "/other";
+    const std::string value = std::to_string(number * 1'000 + random.between(0, 999));
+    WriteOptions options;
+    if (random.between(0, 3) == 0) options.idempotency_key = key;
+    World& world = story_.world;
+    switch (random.between(0, 5)) {
+      case 0:
+        options.if_absent = true;
+        return note(world.put(1, key, value, options));
+      case 1:
+        options.ttl = std::chrono::hours{1};
+        return note(world.put(1, key, value, options));
+      case 2:
+        options.return_previous = true;
+        return note(world.remove(1, key, options));
+      case 3:
+        return note(world.write(1, WriteBatch().put(key, value).remove(other), options));
+      case 4:
+        return note(world.request(1, Txn{.conditions = {Compare::exists(key)},
+                                         .then = {TxnOp::add(key, 1), TxnOp::put(other, value)},
+                                         .otherwise = {TxnOp::remove(other)}}));
+      default:
+        return note(world.put(1, key, value, options));
+    }
+  }
+
+  template <class T>
+  void note(const CallPtr<T>& call) {
+    const Result<T> result = story_.finish(call);
+    answered_in_one_task += call->answered - call->invoked <= 2 * kTask ? 1 : 0;
+    if (!result) return lines.push_back(result.error().message());
+    std::ostringstream line;
+    line << "answer " << result->revision << " " << result->replayed;
+    if constexpr (requires { result->version; }) line << " " << result->version;
+    if constexpr (requires { result->deleted; }) line << " " << result->deleted;
+    if constexpr (requires { result->succeeded; }) line << " " << result->succeeded;
+    if constexpr (requires { result->previous; })
+      line << " " << (result->previous ? result->previous->value : "-");
+    lines.push_back(line.str());
+  }
+
+  static constexpr Time kTask{10};
+  Story story_;
+  raft::Index hashed_at_ = 0;
+};
+
+TEST(DirectWrite, GivesTheAnswersLogEntriesAndStateHashOfAPostedOne) {
+  for (const std::uint64_t seed : seeds(4)) {
+    const Storage storage = seed % 2 == 0 ? Storage::kDurable : Storage::kBackgroundSync;
+    const Transcript direct(seed, storage, WriteWay::kDirect);
+    const Transcript posted(seed, storage, WriteWay::kPosted);
+    EXPECT_GE(direct.answered_in_one_task, Transcript::kWrites * 9 / 10);
+    EXPECT_EQ(posted.answered_in_one_task, 0);
+    ASSERT_GT(direct.lines.size(), 2U * Transcript::kWrites);
+    EXPECT_EQ(direct.lines, posted.lines);
+  }
+}
+
+}  // namespace
+}  // namespace cairn::kv::sim
