@@ -55,7 +55,31 @@ void Transaction::Run::conclude(Callback<Verdict> done) {
   }
   commit_deadline_ = deadline_;
   if (kind_ != Kind::kTransact) make_repeatable(txn);
-  commit(std::make_shared<const Txn>(std::move(txn)), 0, std::move(done));
+  const auto shared = std::make_shared<const Txn>(std::move(txn));
+  if (!blocking_ || options_.stop.stop_possible() || refuse_request())
+    return commit(shared, 0, std::move(done));
+  own_commit_ = shared;
+  done(Verdict());
+}
+
+/// A blocking run first sends its commit by a blocking call, because only that can be a direct
+/// write.
+Result<calls::Verdict> Transaction::Run::conclude_and_wait() {
+  Result<Verdict> verdict = calls::wait_for<Verdict>(
+      driver_, [this](Callback<Verdict>&& done) { conclude(std::move(done)); });
+  const std::shared_ptr<const Txn> txn = std::exchange(own_commit_, nullptr);
+  if (!verdict || !txn) return verdict;
+  Txn timed = *txn;
+  timed.timeout = calls::time_until(driver_, commit_deadline_);
+  Result<TxnResult> answer = kv_.txn(std::move(timed));
+  if (answer && answer->succeeded) return committed(*answer);
+  bool could_wait = false;
+  verdict = calls::wait_for<Verdict>(driver_, [&](Callback<Verdict>&& done) {
+    could_wait = true;
+    commit_answered(txn, 0, answer, std::move(done));
+  });
+  // A driver that waits no more says "not committed", which need not hold for the commit.
+  return could_wait || answer ? std::move(verdict) : last_word(answer.error());
 }
 
 /// Lets try_transact() send this commit again, to learn its outcome after a lost answer.
@@ -78,23 +102,19 @@ void Transaction::Run::make_repeatable(Txn& commit) {
 
 void Transaction::Run::commit(const std::shared_ptr<const Txn>& txn, unsigned failures,
                               Callback<Verdict> done) {
-  const bool writes = has_effect(*txn);
-  auto answered = [=, self = shared_from_this(),
-                   done = std::move(done)](Result<TxnResult> result) mutable {
-    if (!result) return self->commit_failed(txn, failures, result.error(), std::move(done));
-    self->unsettled_ = false;
-    if (result->succeeded) return done(self->committed(*result));
-    if (!writes) return done(self->without_writes());
-    self->retry(std::move(done));
-  };
-  // The first commit of a blocking run is made on its caller's thread. As a blocking call, it can
-  // be a direct write.
-  if (!blocking_ || failures != 0 || options_.stop.stop_possible() || refuse_request())
-    return send(*txn, commit_deadline_, writes ? Committed::kUnknown : Committed::kNo,
-                std::move(answered));
-  Txn timed = *txn;
-  timed.timeout = calls::time_until(driver_, commit_deadline_);
-  answered(kv_.txn(std::move(timed)));
+  send(*txn, commit_deadline_, has_effect(*txn) ? Committed::kUnknown : Committed::kNo,
+       [=, self = shared_from_this(), done = std::move(done)](Result<TxnResult> result) mutable {
+         self->commit_answered(txn, failures, std::move(result), std::move(done));
+       });
+}
+
+void Transaction::Run::commit_answered(const std::shared_ptr<const Txn>& txn, unsigned failures,
+                                       Result<TxnResult> result, Callback<Verdict> done) {
+  if (!result) return commit_failed(txn, failures, result.error(), std::move(done));
+  unsettled_ = false;
+  if (result->succeeded) return done(committed(*result));
+  if (!has_effect(*txn)) return done(without_writes());
+  retry(std::move(done));
 }
 
 /// Handles a failed commit. The function never runs again while the commit's outcome is unknown

@@ -76,8 +76,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
     for (;;) {
       call(function);
       end_snapshot();
-      auto verdict = calls::wait_for<Verdict>(
-          driver_, [&](Callback<Verdict>&& done) { conclude(std::move(done)); });
+      Result<Verdict> verdict = conclude_and_wait();
       if (!verdict || *verdict) finish();
       if (!verdict && thrown_ && verdict.error().committed == Committed::kNo)
         std::rethrow_exception(thrown_);
@@ -303,9 +302,12 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   // These are in transaction_commit.cc.
   /// Commits, retries or ends the attempt, once the function has ended.
   void conclude(Callback<Verdict> done);
+  [[nodiscard]] Result<Verdict> conclude_and_wait();
   [[nodiscard]] const std::string& home_key() const;
   void make_repeatable(Txn& commit);
   void commit(const std::shared_ptr<const Txn>& txn, unsigned failures, Callback<Verdict> done);
+  void commit_answered(const std::shared_ptr<const Txn>& txn, unsigned failures,
+                       Result<TxnResult> result, Callback<Verdict> done);
   void commit_failed(const std::shared_ptr<const Txn>& txn, unsigned failures, const Error& error,
                      Callback<Verdict> done);
   [[nodiscard]] Verdict committed(TxnResult& answer) const;
@@ -389,7 +391,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// The first key or prefix that was read, or else the first key that was written.
   std::string first_key_;
   std::uint32_t conflicts_ = 0;
-  calls::Micros commit_deadline_{0};  // The present commit is sent again only until this time.
+  std::shared_ptr<const Txn> own_commit_;  // conclude() leaves it to conclude_and_wait()
+  calls::Micros commit_deadline_{0};       // The present commit is sent again only until this time.
   bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since
   /// Set if a commit got no answer, and a delayed copy of it could find its conditions true again.
   /// The idempotency key lets only one commit through, so the function may run again all the same.

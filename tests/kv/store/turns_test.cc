@@ -223,7 +223,8 @@ TEST_P(Turns, Writes_WorkOnAStackOf64KiB) {
       EXPECT_TRUE(store.put("old", std::string(5'000, 'v'), {.ttl = seconds{60}}));
       EXPECT_TRUE(store.txn({.then = {TxnOp::add("count", 1), TxnOp::get("old")}}));
       EXPECT_TRUE(store.write(WriteBatch().put("a", "1").remove("b")));
-      EXPECT_TRUE(store.remove("a"));
+      EXPECT_TRUE(store.as({}).remove("a"));
+      EXPECT_TRUE(store.transact([](Transaction& t) { t.put("b", t.number("count")); }));
     }
   };
 #ifdef __SANITIZE_ADDRESS__

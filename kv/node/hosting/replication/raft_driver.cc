@@ -60,7 +60,7 @@ void RaftDriver::process_ready() {
 
 bool RaftDriver::is_idle_alone(const Replica& replica) const {
   return runtime_.seams().transport == nullptr && life_.works() && !pump_scheduled_ &&
-         written_.empty() && replica.waiting() == 0;
+         written_.empty() && replica.waiting() == 0 && storage_.apply().idle();
 }
 
 /// The replica stays dirty, so process_ready() goes on from any step that would have to wait.

@@ -137,14 +137,16 @@ void ApplyStage::apply_now(raft::Index index, const Command& command) {
     pending_.front().command = nullptr;
     return;
   }
-  ++batches_under_way_;
-  const auto begun = on_home_->clock.monotonic();
-  auto results = engine_->apply(pending_);
-  note_cost(begun);
-  if (!results) *failure_ = results.error();
+  // The item leaves the queue first, because it must not outlive `command` if the engine throws.
+  const ApplyItem item = std::move(pending_.front());
   pending_.clear();
   pending_bytes_ = 0;
   hurried_ = false;
+  ++batches_under_way_;
+  const auto begun = on_home_->clock.monotonic();
+  auto results = engine_->apply({&item, 1});
+  note_cost(begun);
+  if (!results) *failure_ = results.error();
   finished(std::move(results));
 }
 
@@ -162,8 +164,10 @@ bool ApplyStage::applies_here(Batch& batch, std::size_t bytes) {
   }
   if (elsewhere_->load(std::memory_order_acquire) != 0 || !on_home_->disk_keeps_up()) return false;
   const Command* command = nullptr;
-  for (const ApplyItem& item : batch)
-    if (!is_brief(item.group, command = command_of(item))) return false;
+  for (const ApplyItem& item : batch) {
+    command = command_of(item);
+    if (!is_brief(item.group, command)) return false;
+  }
   batch.back().command = command;  // Home applies it now, so the engine need not decode it again.
   return true;
 }
