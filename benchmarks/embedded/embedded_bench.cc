@@ -90,7 +90,8 @@ std::vector<Entrant> stores_in(const std::string& list, std::vector<Entrant> sto
 
 void run(const std::vector<std::string>& arguments) {
   const std::array<std::string, 2> asked{"--sections", "transactions"};
-  const bool transacts = !std::ranges::search(arguments, asked).empty();
+  const bool transacts = std::search(arguments.begin(), arguments.end(), asked.begin(),
+                                     asked.end()) != arguments.end();
   const std::vector<Entrant> known = transacts ? stores_with_transactions() : known_stores();
   Plan plan{.stores = transacts ? known : default_stores()};
   Entrant baseline = plan.stores.front();

@@ -57,7 +57,7 @@ class ReadersLock {
   std::array<Slot, kSlots> slots_;
   std::atomic<bool> is_writing_{false};
   std::atomic<unsigned> used_slots_{0};
-  std::mutex writer_;
+  std::mutex writer_;  // unchecked, because it guards no field and is held from lock() to unlock()
 };
 
 }  // namespace cairn::kv
