@@ -128,6 +128,7 @@ class Run {
         visitors_(world_, plan, ledger_),
         workloads_(world_, plan, ledger_),
         liveness_(world_, plan, nemesis_, ledger_, clients_) {
+    if (plan.unsynced) ledger_.allow_unsynced_commits();
     // Oracles first: what they say stands in the watchers' pictures at its moment.
     for (Observer* o : std::initializer_list<Observer*>{&reshards_, &ledger_, &upgrades_, &nemesis_,
                                                         &availability_, &workloads_, &probes_}) {

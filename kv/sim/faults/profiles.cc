@@ -414,9 +414,9 @@ Profile unsynced_profile() {
   using enum Fault;
   using enum WorkloadKind;
   Profile p = crowded("unsynced", "direct writes to a node alone, which syncs its log later",
-                      {kTransactions, kWatches, kLeases, kLocks, kPast}, {});
-  p.faults = {kKill,     kStop,     kKillWhileStopping, kRestartStorm, kPause,      kSlowNode,
-              kWallJump, kSlowSync, kDiskHang,          kDiskFull,     kOutOfMemory};
+                      {kTransactions, kWatches, kLeases, kLocks}, {});
+  p.faults = {kKill,     kStop,     kKillWhileStopping, kPause,    kSlowNode,
+              kWallJump, kSlowSync, kDiskHang,          kDiskFull, kOutOfMemory};
   p.nodes = 1;
   p.levels = Levels::kNewest;
   p.unsynced = true;

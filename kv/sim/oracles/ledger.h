@@ -45,6 +45,9 @@ class Ledger final : public Observer {
          std::function<bool(NodeId)> must_remember)
       : world_(world), is_sound_(std::move(is_sound)), must_remember_(std::move(must_remember)) {}
 
+  /// With Storage::kBackgroundSync, a node alone commits what it has written but not yet synced.
+  void allow_unsynced_commits() { commits_unsynced_ = true; }
+
   void on_node(const NodeEvent& event) override;
   void on_group(const GroupEvent& event) override;
   void on_sent(const FrameSent& event) override;
@@ -159,6 +162,7 @@ class Ledger final : public Observer {
   World& world_;
   std::function<bool(NodeId)> is_sound_;
   std::function<bool(NodeId)> must_remember_;
+  bool commits_unsynced_ = false;
   std::map<std::pair<raft::GroupId, raft::Term>, std::pair<NodeId, LifeId>> leaders_;
   std::set<std::tuple<raft::GroupId, raft::Term, NodeId>> handed_;  // who was asked to stand
   std::map<std::tuple<raft::GroupId, raft::Term, raft::NodeId>, NodeId> votes_;  // member -> node

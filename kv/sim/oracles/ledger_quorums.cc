@@ -63,7 +63,8 @@ void Ledger::commits_by_quorum(const GroupEvent& event) {
   ++counts_.quorums;
   const raft::NodeId self = member_of(event.node, event.life);
   const std::map<raft::NodeId, raft::Index>& acked = acked_[{event.group, now.term}];
-  const DurableTail::Group* const own = durable(event.node, event.group);
+  const DurableTail::Group* const own =
+      commits_unsynced_ ? nullptr : durable(event.node, event.group);
   const auto holds = [&](raft::NodeId member) {
     if (member == self) return own == nullptr || own->last >= now.commit;
     const auto at = acked.find(member);
