@@ -14,10 +14,11 @@ class Transcript final : public Observer {
     story_.world.observe(this);
     EXPECT_TRUE(story_.up());
     raft::Random random(seed);
+    // Revisions come from the clock, and a posted write gets its revision one task later. A node's
+    // date lags by what its last look at the clock rounded off, so each write ends a millisecond.
+    const Time first = seconds{10} + Time(960) + (way == WriteWay::kDirect ? kTask : Time(0));
     for (int i = 0; i < kWrites; ++i) {
-      // Revisions and deadlines come from the clock, so both ways must begin in the same
-      // millisecond.
-      story_.world.run_for(seconds{10} + i * Time(7'000) + Time(300) - story_.world.now());
+      story_.world.run_for(first + i * Time(7'000) - story_.world.now());
       write(random, i);
     }
     StateBuckets hash = story_.world.node(1).engine()->state_buckets(1, &hashed_at_);
@@ -103,7 +104,9 @@ TEST(DirectWrite, GivesTheAnswersLogEntriesAndStateHashOfAPostedOne) {
     EXPECT_GE(direct.answered_in_one_task, Transcript::kWrites * 9 / 10);
     EXPECT_EQ(posted.answered_in_one_task, 0);
     ASSERT_GT(direct.lines.size(), 2U * Transcript::kWrites);
-    EXPECT_EQ(direct.lines, posted.lines);
+    ASSERT_EQ(direct.lines.size(), posted.lines.size());
+    for (std::size_t i = 0; i < direct.lines.size(); ++i)
+      ASSERT_EQ(direct.lines[i], posted.lines[i]) << "line " << i;
   }
 }
 
