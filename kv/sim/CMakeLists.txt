@@ -20,6 +20,7 @@ cairn_library(sim
   faults/plan.cc
   faults/plan_line.cc
   faults/profiles.cc
+  faults/feature_profiles.cc
   operators/clones.cc
   operators/config_changes.cc
   operators/continuous_backup.cc
