@@ -276,6 +276,25 @@ TEST(SimCopies, MajorityRolledBackUnseen_TheThirdDoesNotServeItsOwnLog_AndKeepsI
   EXPECT_NE(story.note(3).find("committed here"), std::string::npos);
 }
 
+TEST(SimCopies, MajorityRolledBackUnseen_RepeatsATerm_ItsLeaderFindsThatOut) {
+  CopyStory story(5);
+  story.world.allow_rival_leaders(true);
+  ASSERT_TRUE(story.up() && story.at_level());
+  story.converge();
+  const auto one = story.world.disk(1).image(), two = story.world.disk(2).image();
+  ASSERT_TRUE(story.ask(1, MoveLeaderRequest{.to = story.other_than(story.leader_up())}));
+  story.put_many(1, 0, 5);
+  story.converge();
+  ASSERT_TRUE(story.world.stop(3));
+  story.world.crash(2, CrashKind::kProcess);
+  story.go_back(1, one);
+  story.go_back(2, two);
+  ASSERT_TRUE(story.ready());
+  const NodeId second = story.leader_up();
+  ASSERT_TRUE(story.world.start(3));
+  EXPECT_TRUE(story.says(second, "without entries that are committed at node 3")) << story.states();
+}
+
 TEST(SimCopies, PodsWhoseNamesStay_ServeAtNewAddresses_WithoutAnOperator) {
   int pod = 0;
   CopyStory story(6, 3, [&pod](Options& options) {

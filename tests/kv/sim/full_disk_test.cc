@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "kv/engine/storage/database.h"
 #include "tests/kv/sim/damage_story.h"
 
 namespace cairn::kv::sim {
@@ -52,6 +53,23 @@ TEST(SimFullDisk, FollowerWhoseDatabaseFindsNoRoom_GoesOnOnceThereIsSome) {
     EXPECT_FALSE(story.set_aside(full)) << story.note(full);
     story.converge();
   }
+}
+
+TEST(SimFullDisk, TableFindsNoRoomWhileNobodyWrites_TheNodeSaysSo_AndFindsNoDamage) {
+  DamageStory story(1, 3);
+  ASSERT_TRUE(story.up() && story.at_level());
+  story.put_many(1, 0, 20);
+  story.converge();
+  story.world.disk(3).fail(DiskCall::kWrite, 1, ENOSPC, true);
+  // Like a compaction, this flush is work whose end the node does not wait for.
+  story.world.node(3).engine()->database().flush([](const auto&) {});
+  story.world.run_for(seconds{1});
+  EXPECT_NE(story.reasons().find("could not write its tables"), std::string::npos)
+      << story.reasons();
+  story.world.disk(3).clear_faults();
+  ASSERT_TRUE(story.ready(seconds{30}));
+  story.expect_all(3, 20);
+  EXPECT_FALSE(story.set_aside(3)) << story.note(3);
 }
 
 TEST(SimFullDisk, LeaderWithoutRoom_HandsOverItsIdlePartitionsToo) {

@@ -62,5 +62,23 @@ TEST(RetiredReplicaTest, ReadsThatWaitedForIt_AreAnsweredByAnotherNode) {
   }
 }
 
+TEST(RetiredReplicaTest, NodeStopsMeanwhile_ItsClosedLogGetsNoRecord) {
+  for (const std::uint64_t seed : seeds(2)) {
+    MemberStory s(seed);
+    ASSERT_TRUE(s.up() && s.at_level() && s.put(1, "k", "v"));
+    const std::vector<NodeId> wanted = s.world.node(1).cluster().partitions.at(0).wanted;
+    const NodeId staying = wanted.front(), leaving = wanted.back();
+    const auto groups = [&] { return s.world.node(leaving).groups().size(); };
+    s.change_for_sure(staying, {.replicas = 2});
+    ASSERT_TRUE(s.world.run_until([&] { return groups() < 2; }, seconds{30}));
+
+    // The stop's flush overtakes that of the retirement, which ends while the log is closing.
+    s.world.hang_disk(leaving, milliseconds{600}, World::Io::kApply);
+    s.world.slow_down(leaving, World::Part::kLog, 100);
+    ASSERT_TRUE(s.world.stop(leaving) && s.up());
+    EXPECT_EQ(s.get(leaving, "k"), "v");
+  }
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim
