@@ -249,7 +249,8 @@ class World {
       if (all) return;
     }
     std::string story = "no progress after healing:\n";
-    for (NodeId id : cluster_.ids()) story += describe(cluster_.core(id).status()) + "\n";
+    for (NodeId id : cluster_.ids())
+      if (cluster_.up(id)) story += describe(cluster_.core(id).status()) + "\n";
     throw std::runtime_error(story + std::to_string(oracles_.reads_open()) + " reads open");
   }
 
