@@ -12,6 +12,7 @@ namespace cairn::kv {
 /// Prefetches the start of `bytes`; the processor predicts the rest. Any address may be given.
 inline void fetch_memory(const void* begin, std::size_t bytes = 1) noexcept {
   constexpr std::size_t kLineBytes = 64, kFetchedBytesMax = 1024;
+  if (begin == nullptr) return;
   const std::size_t offset = reinterpret_cast<std::uintptr_t>(begin) % kLineBytes;
   const std::size_t lines =
       (offset + std::min(bytes, kFetchedBytesMax) + kLineBytes - 1) / kLineBytes;
