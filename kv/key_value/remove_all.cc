@@ -1,7 +1,6 @@
 // remove_prefix() and remove_all(), which take the driver's steps until no cursor is left.
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -10,6 +9,9 @@
 #include "cairn/kv/stoppable_calls.h"
 #include "kv/key_value/waiting.h"
 #include "kv/key_value/whole_list.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 namespace cairn::kv {
 namespace {
@@ -62,10 +64,12 @@ class PrefixRemoval : public std::enable_shared_from_this<PrefixRemoval> {
   /// Each later step has an idempotency key of its own, which a repeat of the call finds again. A
   /// repeat may get further in a step, so the key depends on the cursor. It also depends on the
   /// step's number, since the cursors of a user who may not read the keys can all be equal.
+  /// The repeat may come from another build, so the hash must not be the standard library's.
   [[nodiscard]] std::string key_of_step(const std::string& cursor) const {
     const std::string& key = options_.idempotency_key;
+    const std::string hashed = cursor + key;
     return key.substr(0, kIdempotencyKeyBytesMax - 42) + '#' + std::to_string(steps_) + '#' +
-           std::to_string(std::hash<std::string>()(cursor + key));
+           std::to_string(XXH3_64bits(hashed.data(), hashed.size()));
   }
 
   /// A step's error speaks only of that step, so it may say "not committed" after earlier deletes.

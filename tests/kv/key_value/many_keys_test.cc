@@ -78,6 +78,29 @@ TEST_P(Contract, RemoveAll_ThatIsCutOff_SaysThatItHasDeletedKeys) {
   EXPECT_GE(count_of(kv(), key("")), 500u);
 }
 
+/// Answers a prefix delete in two steps, and notes their idempotency keys.
+class RemovesInTwoSteps final : public ForwardingDriver {
+ public:
+  using ForwardingDriver::ForwardingDriver;
+
+  void remove_prefix(std::string&& /*prefix*/, RemovePrefixOptions&& options,
+                     Callback<RemovePrefixResult>&& done) override {
+    keys.push_back(options.idempotency_key);
+    RemovePrefixResult result;
+    if (keys.size() == 1) result.next = "cursor";
+    done(std::move(result));
+  }
+
+  std::vector<std::string> keys;
+};
+
+TEST(RemovePrefix, ALaterStep_HasTheSameIdempotencyKeyInAnyBuild) {
+  const Store store = Store::open({.storage = Storage::kMemory}).value();
+  const auto driver = std::make_shared<RemovesInTwoSteps>(store);
+  ASSERT_TRUE(KeyValue(driver).remove_prefix("k/", {.idempotency_key = "once"}));
+  EXPECT_EQ(driver->keys, (std::vector<std::string>{"once", "once#1#6270919877440861465"}));
+}
+
 TEST(RemoveAll, DeletesEveryKey_OnlyIfAskedByName) {
   Store store = Store::open({.storage = Storage::kMemory}).value();
   ASSERT_TRUE(store.write(WriteBatch().put("a", "1").put("b", "2").put("c", "3")));
