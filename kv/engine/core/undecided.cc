@@ -8,11 +8,14 @@
 namespace cairn::kv {
 namespace {
 
+/// What a range takes besides its keys. A simulated run must not depend on a sizeof.
+constexpr std::size_t kLockedRangeBytes = 64;
+
 std::size_t bytes_of_locks(const PreparedTxn& txn) {
   std::size_t bytes = 0;
   for (const KeySet* keys : {&txn.locks.all, &txn.locks.written})
     for (const KeyRange& range : keys->ranges())
-      bytes += sizeof range + range.start.size() + range.end.size();
+      bytes += kLockedRangeBytes + range.start.size() + range.end.size();
   return bytes;
 }
 

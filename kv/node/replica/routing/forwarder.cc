@@ -29,6 +29,9 @@ constexpr std::size_t kGuessedBytesMax = 16u << 10;
 constexpr std::uint64_t kWindow = 512;
 constexpr std::size_t kQueueBytesMax = 32u << 20;
 constexpr std::size_t kQueueMax = 16'384;
+/// What a command takes besides its texts. It reaches the timeout, so it must not be a sizeof,
+/// which differs between standard libraries.
+constexpr std::size_t kCommandBytes = 584;
 
 /// A group forgets a session after ten idle minutes, so one that has rested half as long is
 /// replaced.
@@ -42,7 +45,7 @@ Error no_session_free() {
 }
 
 std::size_t bytes_of(const Command& command) {
-  std::size_t n = sizeof(Command) + command.prefix.size() + command.record.size() +
+  std::size_t n = kCommandBytes + command.prefix.size() + command.record.size() +
                   command.idempotency_key.size() + command.decide.size() + command.txn.bytes() +
                   command.bounds.start.size() + command.bounds.end.size();
   for (const Operation& op : command.operations) n += op.key.size() + op.value.size() + 64;

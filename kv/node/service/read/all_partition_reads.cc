@@ -26,6 +26,8 @@ constexpr std::size_t kReadingsMax = 16'384;
 /// The most memory for one partition's part of a page. A part ends after 1 MiB of stored records,
 /// which take more room in memory.
 constexpr std::size_t kPartBytesMax = 2u << 20;
+/// What a PrefixUsage takes besides its prefix. A simulated run must not depend on a sizeof.
+constexpr std::size_t kPrefixUsageBytes = 48;
 
 std::optional<Error> check_settings(const HistorySettings& settings) {
   if (settings.window.count() < 0 || settings.window > kHistoryWindowMax)
@@ -169,7 +171,7 @@ void AllPartitionReads::history_state(Micros deadline, Callback<HistoryState> do
 
 void AllPartitionReads::usage(const UsageRequest& asked, Callback<Usage> done) {
   if (auto bad = check_usage(asked)) return done(std::move(*bad));
-  gather(asked, kCommandKeyBytesMax + sizeof(PrefixUsage), merge_usage, std::move(done));
+  gather(asked, kCommandKeyBytesMax + kPrefixUsageBytes, merge_usage, std::move(done));
 }
 
 template <class Asked>
