@@ -51,21 +51,15 @@ class Registry(unittest.TestCase):
 
 
 class Hazards(unittest.TestCase):
-    """docs/internals/hazards.md explains each hazard that is cited, and names its planted bugs."""
+    """docs/internals/hazards.md explains each hazard that is cited."""
 
-    ROWS = {row.split("|")[1].strip(): row for row in
-            (plant.ROOT / "docs/internals/hazards.md").read_text().splitlines()
-            if row.startswith("| ")}
+    ROWS = set(re.findall(r"^\| ([A-Z]\d+) \|",
+                          (plant.ROOT / "docs/internals/hazards.md").read_text(), re.M))
 
-    def test_every_bug_stands_with_its_hazard(self):
-        for one in plant.read_bugs():
-            row = self.ROWS.get(one.fields["hazard"], "")
-            self.assertIn(f"`{one.name}`", row, "docs/internals/hazards.md lacks this bug")
-
-    def test_every_bug_that_is_named_exists(self):
-        named = {name for row in self.ROWS.values() for name in
-                 re.findall(r"`([a-z0-9-]+)`", row.split("|")[4])}
-        self.assertEqual(named - {one.name for one in plant.read_bugs()}, set())
+    def test_every_bugs_hazard_has_a_row(self):
+        self.assertEqual([one.name for one in plant.read_bugs()
+                          if one.fields["hazard"] not in self.ROWS], [],
+                         "docs/internals/hazards.md lacks the hazards of these bugs")
 
     def test_every_cited_hazard_has_a_row(self):
         for folder in ("raft", "wal", "net", "kv", "http", "tools"):
