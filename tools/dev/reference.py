@@ -42,7 +42,7 @@ The exit status is 0 after a clean stop, 1 if the node cannot start or go on, an
 the configuration."""
 KVCTL_INTRO = """\
 `kvctl [flags] COMMAND [flags] [arguments]` reads, writes and administers a cluster through its
-[HTTP API](../http.md). `kvctl COMMAND --help` prints the section of that command."""
+[HTTP API](../http.md). `kvctl COMMAND --help` prints the section of that command, with examples."""
 ROUTES_INTRO = """\
 [The HTTP API](../http.md) explains these routes with examples. [openapi.json](../openapi.json) has
 their header fields, types and answers. Every route also takes `?explain`."""
@@ -148,9 +148,12 @@ def verb_section(verb: str, text: str, common: list[Flag],
         if title == "flags:":
             flags = [flag for flag in flags_in(paragraph) if flag not in common]
             yield from verb_flags(verb, flags, first_with)
+        elif title.lower() == "example:":
+            # The guides have tested examples. These add something only if the usage is open-ended.
+            if re.search(r"ACTION|\.\.\.", usage):
+                yield examples(lines)
         elif title.endswith(":"):
-            if title.lower() != "example:":
-                yield sentence(title[:-1])[:-1] + ":"
+            yield sentence(title[:-1])[:-1] + ":"
             yield examples(lines)
         else:
             yield prose(paragraph)
