@@ -14,6 +14,15 @@ FUNCTION = re.compile(r"^void (\w+)\(cairn::kv::KeyValue& kv(, const std::string
 USES_STORE = re.compile(r"\b(store|client)\.\w+\(")
 OPENS_STORE = re.compile(r"Store::open|Client::connect")
 HAS_ITS_OWN_TEST = "docs/growing.md"
+# Says for each key whether it must outlast the deletion of user 7.
+STAYS = {"user/7": "true", "user/7/name": "false", "user/70/name": "true", "users/7/name": "true"}
+
+
+def among_neighbours(call: str) -> str:
+    puts = [f'store.put("{key}", "v").value();' for key in STAYS]
+    checks = [f'EXPECT_EQ(store.get("{key}").value().has_value(), {stays});'
+              for key, stays in STAYS.items()]
+    return "\n".join([*puts, call, *checks])
 
 
 def as_test(block: pages.Block) -> str:
@@ -23,6 +32,8 @@ def as_test(block: pages.Block) -> str:
         definition, body = text, function[1] + ('(store, "7");' if function[2] else "(store);")
         if function[1] == "forget_before":
             body = "expect_only_older_keys_deleted(forget_before);"
+        elif function[1] == "forget_user":
+            body = among_neighbours(body)
     elif not USES_STORE.search(block.text) or OPENS_STORE.search(block.text):
         return ""
     name = re.sub(r"\W", "_", str(block))
