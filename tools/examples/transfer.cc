@@ -1,4 +1,5 @@
-// A money transfer that never overdraws an account, and happens once however often it is ordered.
+// A money transfer that never overdraws an account, and happens once however often it is ordered
+// within Options::idempotency_window.
 #include <cairn/kv/test_cluster.h>
 
 #include <cstdint>

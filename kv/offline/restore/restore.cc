@@ -69,8 +69,7 @@ Result<net::FoundingRecord> new_cluster(const RestoreOptions& options, const Bac
         {member.id, member.peer, incarnation_of(sorted, backup, member.id, random)});
   }
   if (!listed) return Error(Errc::kConfiguration, "--cluster does not list --id");
-  const std::size_t wanted = std::min<std::size_t>(options.replicas, record.founders.size());
-  record.replicas = static_cast<std::uint32_t>(wanted);
+  record.replicas = options.replicas;  // Nodes that are added later get the missing ones.
   record.cluster_id = compute_cluster_id(record);
   if (!valid_founding_record(record))
     return Error(Errc::kConfiguration, "the members are not distinct, or out of range");

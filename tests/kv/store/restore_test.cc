@@ -51,6 +51,12 @@ TEST_F(RestoreTest, Backup_BecomesAStoreWithItsKeysAndRevisions) {
   EXPECT_EQ(get("later"), "-");
 }
 
+TEST_F(RestoreTest, RestoredAlone_StillWantsThreeReplicasOnceItGrows) {
+  open();
+  ASSERT_TRUE(restore({.backup = take_backup(), .data_dir = directory("new")}));
+  EXPECT_EQ(open(options("new")).cluster().replicas, 3u);
+}
+
 TEST_F(RestoreTest, WrongInput_IsRefusedBeforeAnythingIsMade) {
   open();
   put("k", "v");
