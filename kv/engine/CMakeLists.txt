@@ -25,6 +25,7 @@ cairn_library(kv_engine
   storage/leveldb/merge_backlog.cc
   storage/buffer/record_cache.cc
   storage/leveldb/reopenable_db.cc
+  storage/tables/block_memory.cc
   storage/tables/clock_cache.cc
   storage/tables/key_index.cc
   storage/tables/open_table.cc

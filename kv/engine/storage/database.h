@@ -241,7 +241,9 @@ class Database {
   int level0_files() const { return flusher_.level0_files(); }
   /// With a MergeTimer it also runs the work that is due, so it must be called regularly.
   MergeBacklog backlog() const;
-  std::uint64_t cached_bytes() const { return table_context_.blocks.bytes(); }
+  std::uint64_t cached_bytes() const {
+    return table_context_.blocks.bytes() + table_context_.block_memory->spare_bytes();
+  }
   std::uint64_t open_table_bytes() const { return table_context_.tables.bytes(); }
   std::uint64_t cached_record_bytes() const { return records_.bytes(); }
   /// About how many bytes of table files hold keys with this prefix.

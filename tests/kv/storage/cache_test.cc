@@ -50,6 +50,18 @@ TEST_F(CachedBlocks, FullCache_TakesWhatIsReadAgain_AndKeepsItThroughALongScan) 
   EXPECT_EQ(disk_->calls(Disk::Call::kRead), reads);
 }
 
+TEST_F(CachedBlocks, OfRemovedTables_LeaveTheirMemoryToTheNext) {
+  open();
+  ASSERT_TRUE(write_run(0, 'a') && flush());
+  (void)scan();
+  const std::uint64_t bytes = database_->cached_bytes();
+  ASSERT_TRUE(write_run(0, 'b') && flush());
+  database_->merge_at(prefix_ + name(1));
+  EXPECT_GE(database_->cached_bytes(), bytes);
+  EXPECT_EQ(scan().at(name(7)).front(), 'b');
+  EXPECT_LT(database_->cached_bytes(), bytes * 11 / 10);
+}
+
 TEST_F(CachedRecords, SpareAWriteTheTables_UntilTheirKeyChanges) {
   options_.block_cache_bytes = 0;
   open();
@@ -142,6 +154,27 @@ TEST_F(OverlappingTables, OfAStoreThatIsOnlyRead_AreMergedOnceWritesPause) {
   for (int i = 0; i < 200 && blocks_of_scan() > at_first / 4; ++i)
     while (database_->garbage().has_work(true)) (void)database_->garbage().step(true);
   EXPECT_LE(blocks_of_scan(), at_first / 4);
+}
+
+// Gets ask for no merge. They need none, since the filters keep them out of the other tables.
+TEST_F(OverlappingTables, AfterManyUpdates_CostAGetAboutOneBlock) {
+  options_.write_buffer_bytes = 4U << 20;
+  options_.block_cache_bytes = 0;
+  open();
+  constexpr int kKeys = 10 * kRun, kRounds = 12;
+  for (int run = 0; run < 10; ++run) ASSERT_TRUE(write_run(run, 'a'));
+  for (int round = 0; round < kRounds; ++round) {
+    ASSERT_TRUE(flush());
+    RecordBatch batch;
+    for (int i = round; i < kKeys; i += 20) batch.put(prefix_ + name(i), std::string(300, 'b'));
+    ASSERT_TRUE(database_->write(batch, {}));
+  }
+  ASSERT_TRUE(flush());
+  ASSERT_EQ(database_->level0_files(), 3);  // With one more, LevelDB would merge them.
+  const std::uint64_t before = disk_->calls(Disk::Call::kRead);
+  for (int i = 0; i < kKeys; ++i)
+    ASSERT_EQ(get(prefix_ + name(i)).front(), i % 20 < kRounds ? 'b' : 'a');
+  EXPECT_LE(disk_->calls(Disk::Call::kRead) - before, kKeys * 5U / 4);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@ constexpr std::size_t kMissesWithoutReadAhead = 2;
 constexpr std::size_t kOpenTablesBytesMin = 1U << 20;
 /// What an open table takes besides its index. A simulated run must not depend on a sizeof.
 constexpr std::size_t kOpenTableBytes = 512;
+constexpr std::size_t kSpareBlocksShare = 64;
 
 }  // namespace
 
@@ -28,6 +29,12 @@ ClockCache::Limits TableContext::table_limits() const {
 
 ClockCache::Limits TableContext::block_limits() const {
   return {limits.bytes - std::min(tables.bytes(), limits.bytes / 8 * 7)};
+}
+
+/// A full cache still keeps a few pieces, so that a new block finds one of its size.
+void TableContext::trim_block_memory() const {
+  const std::size_t most = block_limits().bytes;
+  block_memory->trim(most - std::min(most, blocks.bytes()) + most / kSpareBlocksShare);
 }
 
 // --- opening
@@ -170,13 +177,18 @@ leveldb::Status OpenTable::read(std::size_t block, Caching caching, BlocksAhead*
   }
   std::string_view bytes(begin, end_of(block) - offset_of(block));
   if (auto status = unpack(bytes, plain); !status.ok()) return status;
-  boost::intrusive_ptr<TableBlock> decoded = TableBlock::decode(bytes);
+  bool is_kept = false;
+  const auto take = [&](std::size_t size) {
+    is_kept = caching != Caching::kNever &&
+              (context_.blocks.bytes() + size <= context_.block_limits().bytes ||
+               slots_[block].is_nth_miss(static_cast<unsigned>(caching)));
+    return is_kept ? BlockMemory::take(size, context_.block_memory) : BlockMemory::take(size);
+  };
+  boost::intrusive_ptr<TableBlock> decoded = TableBlock::decode(bytes, std::cref(take));
   if (!decoded) return damage("a block is malformed");
-  if (caching != Caching::kNever) {
-    const ClockCache::Limits limits = context_.block_limits();
-    if (context_.blocks.bytes() + decoded->bytes() <= limits.bytes ||
-        slots_[block].is_nth_miss(static_cast<unsigned>(caching)))
-      context_.blocks.keep(slots_[block], *decoded, limits);
+  if (is_kept) {
+    context_.blocks.keep(slots_[block], *decoded, context_.block_limits());
+    context_.trim_block_memory();
   }
   *records = std::move(decoded);
   return {};

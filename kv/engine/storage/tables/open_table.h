@@ -37,10 +37,13 @@ struct TableContext {
   /// A long walk calls it now and then, so that the background thread can report its progress.
   const std::function<void()> rest{};
   ClockCache blocks{}, tables{};
+  const std::shared_ptr<BlockMemory> block_memory = std::make_shared<BlockMemory>();
 
   /// Open tables come first, since opening one costs as much as reading dozens of blocks.
   [[nodiscard]] ClockCache::Limits table_limits() const;
   [[nodiscard]] ClockCache::Limits block_limits() const;
+  /// Frees the memory of evicted blocks that the cache has no room to use again.
+  void trim_block_memory() const;
 };
 
 /// What is known of a key after a look into one place.

@@ -30,14 +30,15 @@ std::optional<BlockSizes> measure_entries(std::string_view entries) {
 
 }  // namespace
 
-boost::intrusive_ptr<TableBlock> TableBlock::decode(std::string_view plain) {
+boost::intrusive_ptr<TableBlock> TableBlock::decode(std::string_view plain,
+                                                    const std::function<void*(std::size_t)>& take) {
   std::string_view entries = entries_of_block(plain).value_or("");
   const std::optional<BlockSizes> sizes = measure_entries(entries);
   if (!sizes || sizes->records == 0) return nullptr;
   std::size_t key_at = sizeof(TableBlock) + (sizes->records + 1) * sizeof(Place);
   std::size_t value_at = key_at + sizes->key_bytes;
   if (value_at + sizes->value_bytes > UINT32_MAX) return nullptr;
-  char* const memory = static_cast<char*>(operator new(value_at + sizes->value_bytes));
+  char* const memory = static_cast<char*>(take(value_at + sizes->value_bytes));
   boost::intrusive_ptr<TableBlock> block(::new (memory) TableBlock(sizes->records));
   auto* const places = reinterpret_cast<Place*>(memory + sizeof(TableBlock));
   const auto begin_record = [&](std::size_t i) {

@@ -4,10 +4,12 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
 #include "kv/command/util/little_endian.h"
 #include "kv/engine/storage/leveldb/leveldb_bytes.h"
+#include "kv/engine/storage/tables/block_memory.h"
 #include "kv/engine/storage/tables/clock_cache.h"
 
 namespace cairn::kv {
@@ -16,8 +18,10 @@ namespace cairn::kv {
 /// nothing else, so it may outlive its database.
 class TableBlock final : public CacheEntry {
  public:
-  /// Decodes a data block or an index block. Returns null if it is empty or malformed.
-  [[nodiscard]] static boost::intrusive_ptr<TableBlock> decode(std::string_view plain);
+  /// Decodes a data block or an index block. Returns null if it is empty or malformed. `take`
+  /// returns a piece of BlockMemory with so many bytes.
+  [[nodiscard]] static boost::intrusive_ptr<TableBlock> decode(
+      std::string_view plain, const std::function<void*(std::size_t)>& take = operator new);
 
   [[nodiscard]] std::size_t bytes() const override { return places()[size_].value; }
   [[nodiscard]] std::size_t size() const { return size_; }
@@ -39,8 +43,8 @@ class TableBlock final : public CacheEntry {
   [[nodiscard]] std::size_t lower_bound(std::string_view sought) const;
 
   // The memory behind the object is a part of it, so its size must not be passed to the allocator.
-  static void* operator new(std::size_t bytes) { return ::operator new(bytes); }
-  static void operator delete(void* memory) { ::operator delete(memory); }
+  static void* operator new(std::size_t bytes) { return BlockMemory::take(bytes); }
+  static void operator delete(void* memory) { BlockMemory::give_back(memory); }
 
  private:
   /// The object is followed by a Place for each record and one for the end, by the keys with their

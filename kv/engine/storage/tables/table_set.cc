@@ -14,6 +14,7 @@ leveldb::Status TableFile::open(TablePtr* table) const {
   if (auto status = OpenTable::open(context_, listed_, &opened); !status.ok()) return status;
   context_.tables.keep(slot_, *opened, context_.table_limits());
   context_.blocks.trim(context_.block_limits());
+  context_.trim_block_memory();
   *table = std::move(opened);
   return {};
 }
