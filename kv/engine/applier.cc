@@ -23,9 +23,9 @@ constexpr std::size_t kFirstDecodedBytesKept = 1u << 20;
 /// So many entries are decoded and then applied. That is enough for their look-ups to overlap, and
 /// few enough for the decoded commands to stay in the processor's cache from one use to the next.
 constexpr std::size_t kDecodedAtOnce = 16;
-/// A batch ends with the entry that takes it past this: what waits for the Flusher stays bounded,
-/// however much has gathered.
-constexpr std::size_t kBatchBytesMax = 8u << 20;
+/// A batch ends with the entry that takes it past a quarter of the write buffer, within these
+/// bounds: what waits for the Flusher stays bounded, however much has gathered.
+constexpr std::size_t kBatchBytesMin = 1u << 20, kBatchBytesMax = 8u << 20;
 
 void fetch_bytes(std::span<const ApplyItem> items) {
   for (const ApplyItem& item : items)
@@ -74,7 +74,7 @@ EngineResult<void> Applier::apply_decoded(std::span<const ApplyItem> items,
     if (auto done = settle_before(*group, decoded_[i]); !done) return done;
     if (auto done = apply_entry(*group, items[i].entry, decoded_[i], results.emplace_back()); !done)
       return done;
-    if (changes_.bytes() <= kBatchBytesMax) continue;
+    if (changes_.bytes() <= std::clamp(buffer_bytes_ / 4, kBatchBytesMin, kBatchBytesMax)) continue;
     if (auto done = write_out(); !done) return done;
   }
   return {};

@@ -34,6 +34,7 @@ class Applier {
         gaps_(gaps),
         counters_(counters),
         level_max_(options.feature_level),
+        buffer_bytes_(options.write_buffer_bytes),
         items_(database, table, priors, changes_, counters, options.history_cache_bytes) {}
 
   /// kUnknownCommand: nothing was applied. Throws BrokenInvariant for entries that are not the next
@@ -82,6 +83,7 @@ class Applier {
   LocalGaps& gaps_;
   ApplyCounters& counters_;
   const FeatureLevel level_max_;
+  const std::size_t buffer_bytes_;
   std::atomic<bool> reports_{false};
   Changes changes_;
   ItemStore items_;

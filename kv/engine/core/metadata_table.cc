@@ -137,7 +137,7 @@ void MetadataTable::fetch_next_origins(Index added) const {
 
 void MetadataTable::make_segment(std::size_t number, std::size_t places) {
   const std::size_t bytes = places * sizeof(Place);
-  const bool large = bytes >= kHugePageBytes;
+  const bool large = bytes >= kHugePageBytes && places < size_max_;  // or few places get used
   // Each place is exactly one line of the processor's cache.
   std::size_t room = bytes + (large ? kHugePageBytes : sizeof(Place));
   memory_[number] = std::make_unique_for_overwrite<char[]>(room);

@@ -248,12 +248,16 @@ TEST_F(ApplyTest, Groups_ShareADatabaseAndNothingElse) {
 }
 
 TEST_F(ApplyTest, Entries_ThatGatheredForLong_AreWrittenInBoundedBatches) {
+  EngineOptions options = small_options();
+  options.write_buffer_bytes = 16u << 20;
+  engine_.reset();
+  open(options);
   std::vector<Command> commands;
   for (int i = 0; i < 20; ++i)
     commands.push_back(put("k" + std::to_string(i), std::string(1u << 20, 'v')));
   const std::uint64_t before = engine_->metrics().batches;
   run_batch(commands);
-  EXPECT_EQ(engine_->metrics().batches - before, 3u);
+  EXPECT_EQ(engine_->metrics().batches - before, 5u);
   for (int i = 0; i < 20; ++i) EXPECT_EQ(value("k" + std::to_string(i)).size(), 1u << 20);
 }
 
