@@ -10,6 +10,9 @@ namespace {
 
 /// The bytes hashed in one step. The step may have to skip many more.
 constexpr std::size_t kCountBytes = 32 << 10;
+/// A view keeps its write buffers in memory after their flush. So once this much has been written
+/// beside the view of a slice, its steps hash kHurriedCountBytes.
+constexpr std::uint64_t kHurriesAfterBytes = 1u << 20, kHurriedCountBytes = 4u << 20;
 constexpr std::uint64_t kCountSlices = 256, kCountSliceBytesMin = 1u << 20;
 /// An open view may keep garbage on the disk up to 1/kKeptGarbageShare of the database's size.
 constexpr std::uint64_t kKeptGarbageShare = 16, kKeptGarbageBytesMin = 1u << 20;
@@ -63,11 +66,14 @@ void StateCount::choose_slice() {
 }
 
 void StateCount::read() {
-  if (!view_->count(sum_, kCountBytes)) {
+  const bool hurries = slices_ != 0 && engine_->metrics().written_bytes - at_view_.written_bytes >
+                                           kHurriesAfterBytes;
+  if (!view_->count(sum_, hurries ? kHurriedCountBytes : kCountBytes)) {
     next_ = Next::kFailed;
   } else if (!sum_.after.empty()) {
     return;
   } else if (!sum_.until.empty()) {
+    view_.reset();
     choose_slice();
     next_ = Next::kTakeView;
   } else if (std::exchange(slices_, 0) != 0 && difference() != StateBuckets{}) {
