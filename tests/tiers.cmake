@@ -36,7 +36,7 @@ cairn_shared_program(program_tests SECOND_TIER
 cairn_second_tier(
   kv_node_test kv_placement_test kv_store_process_test kv_client_symbols sim_alone_test lab_test
   kv_store_space_test ".*leveldb_adapter.*" capacity_model_test process_spellings
-  kv_every_call_test released_tokens_test kv_sim_mishaps_test
+  kv_every_call_test released_tokens_test kv_sim_mishaps_test kv_store_memory_test
   docs_examples_test "fuzz_.*" errno_sweep "alloc_sweep.*" assignments_test lessons_on_real_nodes
   "kvsim_(seeds|membership|resharding|healing|regressions|same_hash|links)"
   "process_(bench|catch_up|continuous_backup|corruption|faults|rolling|rot|soak|trust)" demo_chaos

@@ -19,13 +19,20 @@ constexpr std::uint64_t kEventBlockBytesMax = 64u << 10;
 /// The size of one write (run). It is small, so that its sync does not delay the write-ahead log's.
 constexpr std::uint64_t kEventRunBytes = 1u << 20;
 constexpr std::uint64_t kEventRunsAtOnce = 4;
-constexpr std::uint64_t kUnwrittenEventBytesMax = 64u << 20;  // Above it, settled() waits for I/O.
+constexpr std::uint64_t kUnwrittenEventBytesMax = 64u << 20;
 constexpr std::size_t kBytesBetweenMarks = 1024;
 constexpr std::size_t kUnsettledBytesKept = 128u << 10;
 /// An open block is sealed this many times per retention window, so that its changes expire too.
 constexpr int kSealsPerWindow = 8;
 /// Expired blocks are summarised at most this many times per retention window, to limit writes.
 constexpr int kSummariesPerWindow = 16;
+
+/// Above so many unwritten bytes, settled() waits for I/O. A log with little memory waits sooner.
+std::uint64_t unwritten_bytes_max(const EventLog::Limits& limits) {
+  constexpr std::uint64_t kAmpleMemoryBytes = 8u << 20;
+  if (limits.memory_bytes >= kAmpleMemoryBytes) return kUnwrittenEventBytesMax;
+  return std::max(2 * limits.memory_bytes, kEventRunsAtOnce * kEventRunBytes);
+}
 
 /// Lowers `lowest` to `revision`. A `lowest` of 0 stands for none.
 void lower_to(Revision& lowest, Revision revision) {
@@ -137,7 +144,7 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
     }
     add(events, fresh, upto, late_from);
   }
-  const bool behind = unwritten_bytes_ > kUnwrittenEventBytesMax;
+  const bool behind = unwritten_bytes_ > unwritten_bytes_max(limits_);
   lock.unlock();
   unsettled_[group].clear(kUnsettledBytesKept);
   if (behind) write_files();
@@ -145,7 +152,7 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
 
 bool EventLog::is_behind() const {
   const std::lock_guard lock(mutex_);
-  return unwritten_bytes_ > kUnwrittenEventBytesMax / 2;
+  return unwritten_bytes_ > unwritten_bytes_max(limits_) / 2;
 }
 
 void EventLog::add(GroupEvents& events, std::string_view changes, Revision upto,

@@ -20,6 +20,9 @@ namespace {
 
 constexpr std::uint64_t kRecordCacheMax = 64u << 20, kHistoryCacheMax = 128u << 20;
 constexpr std::uint64_t kUncommittedMax = 24u << 20;
+/// What a busy store takes outside the shares at any size: the buffers of its threads and files,
+/// and the freed memory that the allocator keeps for each thread.
+constexpr std::uint64_t kUnsharedBytes = 28u << 20;
 /// The pause after writing each MiB of a spare segment. At this pace the segment is complete before
 /// a log that grows by 60 MB/s needs it.
 constexpr Micros kSpareRest = std::chrono::milliseconds{8};
@@ -39,6 +42,19 @@ std::string newer_command_text(std::uint32_t level_limit) {
          ": a level cannot be lowered, so raise or remove --feature-level";
 }
 
+/// Under a heavy load about three more write buffers come on top of the shares, since both buffers
+/// grow and a flush copies one. Where a store would then exceed 1.5 times `memory`, its caches give
+/// up as much as half of their room.
+void shrink_caches_to_fit(std::uint64_t memory, EngineOptions& engine) {
+  const std::uint64_t on_top = 3 * engine.write_buffer_bytes + kUnsharedBytes;
+  const std::uint64_t caches =
+      engine.block_cache_bytes + engine.record_cache_bytes + engine.metadata_table_bytes / 4 * 5;
+  const std::uint64_t cut = std::min(on_top - std::min(on_top, memory / 2), caches / 2);
+  for (std::size_t* const bytes :
+       {&engine.block_cache_bytes, &engine.record_cache_bytes, &engine.metadata_table_bytes})
+    *bytes -= *bytes * cut / caches;
+}
+
 /// The shares sum to `memory_bytes`: the tables get what the other parts leave. The last two of
 /// those are set by the event log and the write pacer.
 void divide_memory(const Options& options, EngineOptions& engine) {
@@ -52,6 +68,7 @@ void divide_memory(const Options& options, EngineOptions& engine) {
                               std::min(memory / 32, kEventMemoryMax) +
                               std::min(memory / 8, kUncommittedMax);
   engine.block_cache_bytes = memory - std::min(memory, taken);
+  shrink_caches_to_fit(memory, engine);
 }
 
 }  // namespace
