@@ -19,6 +19,8 @@
 namespace cairn::kv {
 namespace {
 
+constexpr std::size_t kWalkedBytesMax = 4096;
+
 KeyStamps stamps_in(const MetadataTable::Entry& entry) {
   if (!entry.present()) return {};
   return {entry.create_revision, entry.mod_revision, entry.version};
@@ -64,6 +66,13 @@ EngineResult<std::optional<Item>> AppliedItems::item(std::string_view key) {
 }
 
 EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visit) {
+  if (std::optional<WalkedRange> last = std::exchange(walked_, {}); last && last->range == range) {
+    for (Item& item : last->items)
+      if (!visit(std::move(item))) break;
+    return {};
+  }
+  std::vector<Item> items;
+  std::size_t bytes = 0;
   Cursor cursor(entry_.database, entry_.group.current_prefix, nullptr, true,
                 Cursor::Begin::kNowhere);
   cursor.stop_at(range.end);
@@ -72,8 +81,11 @@ EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visi
     std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
     if (!found) return entry_.database.corrupt();
     if (auto done = count_down_ttl(entry_, *found); !done) return done;
-    if (!visit(std::move(*found))) break;
+    bytes += sizeof(Item) + found->key.size() + found->value.size();
+    if (bytes <= kWalkedBytesMax) items.push_back(*found);
+    if (!visit(std::move(*found))) return cursor.status();
   }
+  if (bytes <= kWalkedBytesMax && cursor.passed()) walked_ = {range, std::move(items)};
   return cursor.status();
 }
 

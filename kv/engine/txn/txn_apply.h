@@ -37,7 +37,15 @@ class AppliedItems final : public TxnSource {
   [[nodiscard]] bool keeps_ttls() const override;
 
  private:
+  struct WalkedRange {
+    KeyRange range;
+    std::vector<Item> items;
+  };
+
   Applying& entry_;
+  /// All items of the last small range. A commit checks each list with two conditions in a row, and
+  /// a second cursor would pass the range's deleted keys again.
+  std::optional<WalkedRange> walked_;
   std::array<std::pair<std::string, MetadataTable::Entry*>, 8> first_keys_{};
   std::size_t remembered_ = 0;
 };

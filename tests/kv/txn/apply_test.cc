@@ -91,6 +91,24 @@ TEST_F(TxnApply, TenThousandVisits_AreAllowedAndOneMoreIsRefusedWhole) {
   EXPECT_EQ(txn(purge)->results[1].deleted, kTxnVisitsMax);
 }
 
+TEST_F(TxnApply, RangeThatIsReadAgain_ShowsAllItsItems) {
+  const Compare any{
+      .key = "p/", .relation = Compare::Relation::kGreater, .scope = Compare::Scope::kPrefix};
+  for (const int count : {3, 500}) {
+    fill("p/", count, "v");
+    // The first walk ends at the first key, and the others reach the end.
+    const auto result = txn({.conditions = {any},
+                             .then = {TxnOp::list("p/", 1000), TxnOp::list("p/", 1000),
+                                      TxnOp::list("p/", 1000), TxnOp::list("q/", 1000)}});
+    ASSERT_TRUE(result && result->succeeded);
+    for (std::size_t i = 0; i < 3; ++i) {
+      ASSERT_EQ(std::ssize(result->results[i].items), count);
+      EXPECT_EQ(describe(result->results[i].items.front()), describe(*get("p/0")));
+    }
+    EXPECT_TRUE(result->results[3].items.empty());
+  }
+}
+
 TEST_F(TxnApply, TooManyBytesReadOrAnswered_AreRefusedWithAndWithoutAnEntry) {
   fill("big/", 10, std::string(1u << 20, 'x'));
   const std::vector<std::pair<Txn, std::string>> cases = {
