@@ -115,6 +115,15 @@ TEST_F(Garbage, QueuesThatRun_FindTheirHeadsInAFewSteps) {
   }
 }
 
+TEST_F(Garbage, QueueThatLosesOneKeyAtATime_IsPassedInAFewSteps) {
+  open();
+  write("q/", 0, 300, value_);
+  for (std::uint64_t head = 1; head < 300; ++head) {
+    write("q/", head - 1, head, "");
+    ASSERT_LT(work_for("q/", queued_key("q/", head)), head <= 64 ? 65u : 16u) << head;
+  }
+}
+
 TEST_F(Garbage, Walk_StopsAtTheEndOfItsRange) {
   open();
   write("q/", 0, 1000, "");
