@@ -63,12 +63,25 @@ std::vector<raft::GroupId> granted_groups(const std::vector<GroupGrant>& grants)
 std::optional<ScanResult> read_granted_page(const PartitionMap& map, const EngineView& view,
                                             const std::vector<GroupGrant>& grants,
                                             const ScanOptions& options) {
-  const auto read_page = [&](std::size_t index, raft::GroupId group, const EngineView::Range& part,
-                             const Callback<PageReply>& done) {
-    const Served& served = grants[index].grant.served;
-    auto page = view.scan(group, part);
-    if (!page || page->interrupted) return done(Error(Errc::kIo));
-    done(PageReply{.page = std::move(*page), .revision = view.revision(group), .served = served});
+  const auto page_of = [&view](const GroupGrant& one,
+                               const EngineView::Range& part) -> Result<PageReply> {
+    auto page = view.scan(one.group, part);
+    if (!page || page->interrupted) return Error(Errc::kIo);
+    return PageReply{
+        .page = std::move(*page), .revision = view.revision(one.group), .served = one.grant.served};
+  };
+  // For a short page of one group, scan_groups() would cost as much as the scan itself.
+  if (grants.size() == 1 && options.delimiter.empty()) {
+    const Result<EngineView::Range> range = range_of(options);
+    Result<PageReply> reply = range ? page_of(grants.front(), *range) : range.error();
+    if (!reply) return std::nullopt;
+    std::vector<PageReply> pages;
+    pages.push_back(std::move(*reply));
+    return merge_pages(options, pages);
+  }
+  const auto read_page = [&](std::size_t index, raft::GroupId /*group*/,
+                             const EngineView::Range& part, const Callback<PageReply>& done) {
+    done(page_of(grants[index], part));
   };
   std::optional<ScanResult> result;
   const auto granted = [&grants](const PartitionMap& /*map*/) { return granted_groups(grants); };
