@@ -53,7 +53,9 @@ EngineResult<std::vector<ApplyResult>> Applier::apply(std::span<const ApplyItem>
   }
   if (auto done = write_out(); !done) return done.error();
   counters_.entries += items.size();
-  release_large(items.size());
+  // A lone entry that came decoded has used no buffer, and the first may hold many operations.
+  if (items.size() > 1 || (!items.empty() && items.front().command == nullptr))
+    release_large(items.size());
   return results;
 }
 
