@@ -185,8 +185,10 @@ raft::CoreOptions ReplicaManager::core_options(raft::GroupId group) {
   o.tick_us = std::uint64_t{kTickMs} * 1000;
   o.seed = runtime_.random() ^ (static_cast<std::uint64_t>(group) << 32);
   // Split one small budget for cached log tails among all groups: memory reused soon is cheapest.
-  const std::size_t share = runtime_.seams().transport != nullptr ? 16 : 32;  // more for followers
-  const std::size_t tails = std::min<std::size_t>(options.memory_bytes / share, 8u << 20);
+  // Only followers need them, so a node without peers keeps the minimum.
+  const std::size_t tails = runtime_.seams().transport == nullptr
+                                ? 0
+                                : std::min<std::size_t>(options.memory_bytes / 16, 8u << 20);
   const std::size_t groups = std::max<std::size_t>(routes_.groups(), 1);
   o.tail_bytes_max = std::max<std::size_t>(tails / groups, 64u << 10);
   // All groups may catch up over one link at once, and requests wait behind their windows.
