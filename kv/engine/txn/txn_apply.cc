@@ -19,7 +19,8 @@
 namespace cairn::kv {
 namespace {
 
-constexpr std::size_t kWalkedBytesMax = 4096;
+/// An item counts as a fixed size besides its texts: a simulated run must not depend on a sizeof.
+constexpr std::size_t kWalkedBytesMax = 4096, kWalkedItemBytes = 128;
 
 KeyStamps stamps_in(const MetadataTable::Entry& entry) {
   if (!entry.present()) return {};
@@ -81,7 +82,7 @@ EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visi
     std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
     if (!found) return entry_.database.corrupt();
     if (auto done = count_down_ttl(entry_, *found); !done) return done;
-    bytes += sizeof(Item) + found->key.size() + found->value.size();
+    bytes += kWalkedItemBytes + found->key.size() + found->value.size();
     if (bytes <= kWalkedBytesMax) items.push_back(*found);
     if (!visit(std::move(*found))) return cursor.status();
   }
