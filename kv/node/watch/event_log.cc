@@ -125,6 +125,8 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
   const Revision late_from = std::exchange(unsettled_[group].late_from, 0);
   unsettled_[group].last_bytes = changes.size();
   std::unique_lock lock(mutex_);
+  // This batch does not count, so that whoever has asked is_behind() never waits for the disk.
+  const bool behind = unwritten_bytes_ > unwritten_bytes_max(limits_);
   GroupEvents& events = events_of(group);
   const Revision known = events.open.head.upto;
   if (after > known) {
@@ -144,7 +146,6 @@ void EventLog::settled(raft::GroupId group, Revision after, Revision upto,
     }
     add(events, fresh, upto, late_from);
   }
-  const bool behind = unwritten_bytes_ > unwritten_bytes_max(limits_);
   lock.unlock();
   unsettled_[group].clear(kUnsettledBytesKept);
   if (behind) write_files();

@@ -69,6 +69,17 @@ TEST_F(EventLogTest, ReplayInOtherBatches_AddsNothingTwice) {
   EXPECT_EQ(read(1, 3), (Revisions{2, 3}));
 }
 
+TEST_F(EventLogTest, LargeBatch_OfAWriterThatWasNotBehind_LeavesTheDiskToTheNextOne) {
+  const std::string value(5u << 20, 'v');
+  ASSERT_FALSE(log_->is_behind());
+  log_->changed(1, {.key = "k", .value = value, .revision = 1});
+  log_->settled(1, 0, 1);
+  EXPECT_FALSE(disk_.exists(kFirstFile).value());
+  EXPECT_TRUE(log_->is_behind());
+  apply(1, 2);
+  EXPECT_TRUE(disk_.exists(kFirstFile).value());
+}
+
 TEST_F(EventLogTest, ReplicaIsMadeAnew_AddsNothingTwice) {
   apply(0, 3);
   apply(1, 5);
