@@ -185,7 +185,7 @@ raft::CoreOptions ReplicaManager::core_options(raft::GroupId group) {
   o.tick_us = std::uint64_t{kTickMs} * 1000;
   o.seed = runtime_.random() ^ (static_cast<std::uint64_t>(group) << 32);
   // Split one small budget for cached log tails among all groups: memory reused soon is cheapest.
-  // Only followers need them, so a node without peers keeps the minimum.
+  // A node without peers keeps the minimum, and reads entries back only if apply lags far behind.
   const std::size_t tails = runtime_.seams().transport == nullptr
                                 ? 0
                                 : std::min<std::size_t>(options.memory_bytes / 16, 8u << 20);
