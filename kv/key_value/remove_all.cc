@@ -10,7 +10,7 @@
 #include "kv/key_value/waiting.h"
 #include "kv/key_value/whole_list.h"
 
-#define XXH_INLINE_ALL
+#define XXH_INLINE_ALL  // NOLINT(readability-identifier-naming): the name is xxHash's
 #include <xxhash.h>
 
 namespace cairn::kv {
