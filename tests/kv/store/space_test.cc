@@ -179,5 +179,29 @@ TEST_F(SpaceTest, ProgramThatClosesAtOnce_StillCollectsItsValueFiles) {
   EXPECT_LT(bytes_of(".val"), kBytes / 4);
 }
 
+/// Long keys that differ only at their ends give a few tables the indexes of very many.
+TEST_F(SpaceTest, Tables_WhoseIndexesExceedTheCache_StayOpenWithinTheMemory) {
+  constexpr std::size_t kMiB = 1U << 20;
+  Options small = options();
+  small.memory_bytes = 32 * kMiB;
+  small.storage = Storage::kBackgroundSync;
+  small.value_file_threshold = 0;
+  open(small);
+  std::size_t keys = 0;
+  const auto index_mib_with = [&](std::size_t wanted) {
+    const auto key = [](std::size_t i) {
+      return key_of(i / 20) + std::string(980, '.') + key_of(i);
+    };
+    for (; keys < wanted; ++keys) store().put(key(keys), std::string(3500, 'v')).value();
+    store().compact().value();
+    for (std::size_t i = 0; i < keys; i += 20) EXPECT_TRUE(store().get(key(i)).value());
+    const std::vector<Sample> samples = store().metrics();
+    const auto indexes = std::ranges::find(samples, "part=\"table_indexes\"", &Sample::labels);
+    return indexes == samples.end() ? 0 : indexes->value / kMiB;
+  };
+  EXPECT_GT(index_mib_with(10'000), 8);
+  EXPECT_LE(index_mib_with(30'000), 24);
+}
+
 }  // namespace
 }  // namespace cairn::kv

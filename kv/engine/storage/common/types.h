@@ -52,6 +52,9 @@ struct EngineOptions {
   /// Lease time never pauses, and may run for long without an entry.
   bool lease_time_runs_on = false;
   std::size_t history_cache_bytes = 16u << 20;  // for recently written items, if history is on
+  /// Open tables may take this much even if it exceeds `block_cache_bytes`. Otherwise most gets of
+  /// a large store would reopen a table.
+  std::size_t open_table_bytes = 1u << 20;
 };
 
 /// Returns the size of the table files that LevelDB's compactions write.

@@ -15,8 +15,6 @@ namespace {
 constexpr std::size_t kBytesAheadMax = 32U << 10;
 /// A walk reads its first blocks one by one, since most walks are short.
 constexpr std::size_t kMissesWithoutReadAhead = 2;
-/// Open tables get this much however small the cache is, or each get would reopen them.
-constexpr std::size_t kOpenTablesBytesMin = 1U << 20;
 /// What an open table takes besides its index. A simulated run must not depend on a sizeof.
 constexpr std::size_t kOpenTableBytes = 512;
 constexpr std::size_t kSpareBlocksShare = 64;
@@ -24,7 +22,7 @@ constexpr std::size_t kSpareBlocksShare = 64;
 }  // namespace
 
 ClockCache::Limits TableContext::table_limits() const {
-  return {std::max(limits.bytes / 8 * 7, kOpenTablesBytesMin), limits.entries};
+  return {std::max(limits.bytes / 8 * 7, open_table_bytes), limits.entries};
 }
 
 ClockCache::Limits TableContext::block_limits() const {

@@ -36,6 +36,8 @@ struct TableContext {
   const ClockCache::Limits limits;
   /// A long walk calls it now and then, so that the background thread can report its progress.
   const std::function<void()> rest{};
+  /// Open tables may take this much even if it exceeds `limits`.
+  const std::size_t open_table_bytes = 0;
   ClockCache blocks{}, tables{};
   const std::shared_ptr<BlockMemory> block_memory = std::make_shared<BlockMemory>();
 

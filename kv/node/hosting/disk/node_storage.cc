@@ -56,7 +56,8 @@ void shrink_caches_to_fit(std::uint64_t memory, EngineOptions& engine) {
 }
 
 /// The shares sum to `memory_bytes`: the tables get what the other parts leave. The last two of
-/// those are set by the event log and the write pacer.
+/// those are set by the event log and the write pacer. Open tables exceed their share only with
+/// data of many times `memory_bytes`, which could otherwise hardly be read.
 void divide_memory(const Options& options, EngineOptions& engine) {
   const std::uint64_t memory = options.memory_bytes;
   engine.write_buffer_bytes = write_buffer_bytes(options);
@@ -69,6 +70,7 @@ void divide_memory(const Options& options, EngineOptions& engine) {
                               std::min(memory / 8, kUncommittedMax);
   engine.block_cache_bytes = memory - std::min(memory, taken);
   shrink_caches_to_fit(memory, engine);
+  engine.open_table_bytes = std::max<std::size_t>(engine.open_table_bytes, memory / 4 * 3);
 }
 
 }  // namespace
@@ -179,7 +181,7 @@ Result<void> NodeStorage::open_engine(std::uint64_t cluster_id, FeatureLevel off
   divide_memory(options, engine_options);
   // Value files get a quarter of the descriptors, plus those that the tables lack memory to use.
   engine_options.open_files_max =
-      open_tables_within(engine_options.block_cache_bytes, seams.table_descriptors / 4 * 3,
+      open_tables_within(engine_options.open_table_bytes, seams.table_descriptors / 4 * 3,
                          engine_options.write_buffer_bytes);
   engine_options.open_value_files_max = static_cast<int>(
       seams.table_descriptors - static_cast<std::size_t>(engine_options.open_files_max));
