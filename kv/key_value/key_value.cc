@@ -164,6 +164,7 @@ void begin_walk(const KeyValue& kv, PageWalk<Visited> walk, Callback<std::uint64
 // --- plain calls -------------------------------------------------------------------------------
 
 Result<PutResult> KeyValue::put(StringViewArg key, StringViewArg value, WriteOptions options) {
+  if (auto result = driver_->try_put(key, value, options)) return std::move(*result);
   return wait_for<PutResult>(*driver_, [&](Callback<PutResult>&& done) {
     driver_->put(std::string(key), std::string(value), std::move(options), std::move(done));
   });
@@ -171,6 +172,7 @@ Result<PutResult> KeyValue::put(StringViewArg key, StringViewArg value, WriteOpt
 
 Result<RemoveResult> KeyValue::remove(StringViewArg key, WriteOptions options) {
   if (has_lifetime(options)) return lifetime_without_put();
+  if (auto result = driver_->try_remove(key, options)) return std::move(*result);
   return wait_for<RemoveResult>(*driver_, [&](Callback<RemoveResult>&& done) {
     driver_->remove(std::string(key), std::move(options), std::move(done));
   });
@@ -178,6 +180,8 @@ Result<RemoveResult> KeyValue::remove(StringViewArg key, WriteOptions options) {
 
 Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions options) {
   if (auto refused = refuse_batch(batch, options)) return std::move(*refused);
+  if (!asks_nothing(batch, options))
+    if (auto result = driver_->try_write(batch, options)) return std::move(*result);
   return wait_for<BatchResult>(*driver_, [&](Callback<BatchResult>&& done) {
     async_write(batch, std::move(options), std::move(done));
   });

@@ -123,8 +123,11 @@ void KeyValue::async_scan(ScanOptions options, Callback<ScanResult> done) const 
 
 Result<Reply> KeyValue::request(Request request) {
   if (auto refused = refuse_unbounded(request)) return std::move(*refused);
+  const bool is_whole_list = wants_whole_list(request);
+  if (!is_whole_list)
+    if (auto reply = driver_->try_request(request)) return std::move(*reply);
   return calls::wait_for<Reply>(*driver_, [&](Callback<Reply>&& done) {
-    if (wants_whole_list(request))
+    if (is_whole_list)
       return calls::inner_of(*this).async_request(std::move(request), std::move(done));
     driver_->request(std::move(request), std::move(done));
   });

@@ -50,6 +50,8 @@ void Transaction::Run::retry(Callback<Verdict> done) {
     if (has_waited_)
       return await_turn(turns_->join(queue_name_, place_.emplace()), std::move(done));
   }
+  // The leader may have held the commit, and now waits for this call: see CommitTurns.
+  if (has_waited_ && !std::exchange(has_retried_at_once_, true)) return done(Verdict());
   after(pause, std::move(done), [](const Callback<Verdict>& go_on) { go_on(Verdict()); });
 }
 

@@ -386,7 +386,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   bool has_read_ahead_ = false;  // for this run or an earlier one
   std::string queue_name_;
   std::optional<RetryTurns::Place> place_;
-  bool has_waited_ = false;  // A call waits for its turn only once.
+  bool has_waited_ = false;           // A call waits for its turn only once.
+  bool has_retried_at_once_ = false;  // in that turn
 
   /// The first key or prefix that was read, or else the first key that was written.
   std::string first_key_;

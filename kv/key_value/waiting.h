@@ -24,26 +24,16 @@ inline constexpr Micros kTimerMax = std::chrono::seconds{1};
 /// headers promise 250 ms, which leaves room for a late timer.
 inline constexpr Micros kCancelGrace = std::chrono::milliseconds{150};
 
-/// The callback of a blocking call. It is a named type so that a driver can tell it from a
-/// program's callback.
-template <class T>
-struct PlainCallback {
-  // Shared, because the simulator gives up on a call that is never answered.
-  std::shared_ptr<std::optional<Result<T>>> answer;
-  Driver::Wake wake;
-
-  void operator()(Result<T> result) const {
-    answer->emplace(std::move(result));
-    wake();
-  }
-};
-
 /// Turns an asynchronous call into a blocking one. `begin` gets the callback for the answer.
 template <class T, class Begin>
 [[nodiscard]] Result<T> wait_for(Driver& driver, Begin&& begin) {
+  // Shared, because the simulator gives up on a call that is never answered.
   const auto answer = std::make_shared<std::optional<Result<T>>>();
   const Result<void> waited = driver.wait([&](Driver::Wake wake) {
-    begin(Callback<T>(PlainCallback<T>{answer, std::move(wake)}));
+    begin(Callback<T>([answer, wake = std::move(wake)](Result<T> result) {
+      answer->emplace(std::move(result));
+      wake();
+    }));
   });
   if (!waited) return waited.error();
   return std::move(**answer);

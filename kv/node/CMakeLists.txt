@@ -46,6 +46,7 @@ cairn_library(kv_node
   replica/read/writer_waits.cc
   service/node.cc
   service/node_calls.cc
+  service/node_writes.cc
   service/renewal_rights.cc
   service/peer_dispatch.cc
   service/tick_schedule.cc
@@ -64,6 +65,7 @@ cairn_library(kv_node
   service/txn/resolver.cc
   service/txn/transactions.cc
   service/write/answer_memory.cc
+  service/write/commit_turns.cc
   service/write/conflict_queue.cc
   service/write/catch_up_pacer.cc
   service/write/write_pacer.cc

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -196,27 +195,6 @@ std::size_t waiting_bytes(const auto& /*options*/) {
   return 0;
 }
 
-struct WakeLatch {
-  Latch<bool>* latch;
-  void operator()() const { latch->set(true); }
-};
-
-/// Says whether `done` only wakes the thread of a blocking call. It is false if an application's
-/// driver has wrapped the callback or its wake function.
-template <class T>
-bool only_wakes(const Callback<T>& done) {
-  const auto* const plain = done.template target<calls::PlainCallback<T>>();
-  return plain != nullptr && plain->wake.template target<WakeLatch>() != nullptr;
-}
-
-/// Says whether a write takes so little time and stack that it may run on the caller's thread.
-template <class T, class First, class... Others>
-bool is_brief_write(const First& first, const Others&... /*others*/) {
-  if constexpr (std::is_same_v<First, Request>) return std::holds_alternative<Txn>(first);
-  return std::is_same_v<T, PutResult> || std::is_same_v<T, RemoveResult> ||
-         std::is_same_v<T, BatchResult>;
-}
-
 /// Returns what calls `(node.*Method)(arguments..., done, who)` later. It takes the arguments.
 template <auto Method, class T, class... Arguments>
 auto node_call(const Store::Impl& store, std::size_t bytes, Arguments&... arguments) {
@@ -229,36 +207,12 @@ auto node_call(const Store::Impl& store, std::size_t bytes, Arguments&... argume
   };
 }
 
-/// Makes a blocking write on its caller's thread if it can, and otherwise as a task of the loop.
-template <auto Method, class T, class... Arguments>
-void write_plainly(const Store::Impl& store, CallMetrics::Call call, Committed if_dropped,
-                   Callback<T>& done, Arguments&... arguments) {
-  Host& host = *store.host;
-  auto answer = std::make_shared<OneAnswer<T>>(std::move(done), if_dropped, &host, true);
-  answer->count_as(call);
-  const auto write_directly = [&] {
-    Caller who = store.who;
-    who.terms.blocks_thread = true;
-    who.terms.way = WriteWay::kDirect;
-    answer->begin();
-    (host.node().*Method)(
-        std::move(arguments)...,
-        [kept = std::move(answer)](Result<T>&& result) { kept->give(std::move(result)); },
-        std::move(who));
-  };
-  if (host.try_own_write(std::ref(write_directly))) return;
-  host.post_plain_write(
-      store.task_of(std::move(answer), node_call<Method, T>(store, 0, arguments...)));
-}
-
 /// Runs `(node.*Method)(arguments..., done, who)` on the loop, unless too many calls are queued.
 /// Blocking calls and calls without a payload, such as a lock renewal, are exempt from that limit.
 template <auto Method, class T, class... Arguments>
 void call_node(const Store::Impl& store, CallMetrics::Call call, Committed if_dropped,
                Callback<T>& done, Arguments&... arguments) {
   const bool is_plain = PlainCallScope::active();
-  if (is_plain && is_brief_write<T>(arguments...) && only_wakes(done))
-    return write_plainly<Method>(store, call, if_dropped, done, arguments...);
   const std::size_t bytes = is_plain || store.is_inner ? 0 : (waiting_bytes(arguments) + ...);
   if (bytes != 0 && !store.host->waiting_calls().admit(bytes)) {
     const auto refuse = [](Node&, const Callback<T>& answer) {
@@ -344,7 +298,7 @@ Result<void> Store::Impl::wait(const std::function<void(Wake)>& begin) {
   Latch<bool> latch;
   {
     const PlainCallScope plain;
-    begin(WakeLatch{&latch});
+    begin([&latch] { latch.set(true); });
   }
   (void)wait_at(latch);
   return {};

@@ -31,9 +31,7 @@ std::uint32_t value_bytes_needed(const Compare& compare) {
 void visit_condition(const Compare& compare, const KeyUseVisitor& visit) {
   KeyUse use{.key = compare.key, .read_bytes = value_bytes_needed(compare)};
   if (compare.scope == Compare::Scope::kKey) return visit(use);
-  const KeyRange range = compare.scope == Compare::Scope::kPrefix
-                             ? range_of_prefix(compare.key)
-                             : KeyRange{compare.key, compare.end};
+  const KeyRange range = range_of(compare);
   use.range = &range;
   use.limit = compare.field == Compare::Field::kCount ? keys_needed(compare.number) : kWholeRange;
   visit(use);
@@ -86,6 +84,20 @@ void for_each_key_use(const Command& command, const KeyUseVisitor& visit) {
   for (const Compare& compare : command.txn.conditions) visit_condition(compare, visit);
   visit_branch(command.txn.then, TxnPart::kThen, visit);
   visit_branch(command.txn.otherwise, TxnPart::kOtherwise, visit);
+}
+
+std::set<LeaseId> leases_of(const Command& command) {
+  std::set<LeaseId> leases;
+  for_each_key_use(command, [&leases](const KeyUse& use) {
+    if (use.lease != 0) leases.insert(use.lease);
+  });
+  return leases;
+}
+
+KeyRange range_of(const Compare& compare) {
+  if (compare.scope == Compare::Scope::kKey) return range_of_key(compare.key);
+  if (compare.scope == Compare::Scope::kPrefix) return range_of_prefix(compare.key);
+  return {compare.key, compare.end};
 }
 
 Footprint footprint_of(const Command& command) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "kv/command/codec/command.h"
@@ -36,6 +37,11 @@ struct KeyUse {
 /// Visits the key uses of a write, a transaction or a step of a prefix delete; other commands have
 /// none. The order is operations and then requirements, or conditions and then the two branches.
 void for_each_key_use(const Command& command, const std::function<void(const KeyUse&)>& visit);
+
+/// Returns the leases that the command puts keys on.
+[[nodiscard]] std::set<LeaseId> leases_of(const Command& command);
+/// Returns the keys that a condition is about.
+[[nodiscard]] KeyRange range_of(const Compare& compare);
 
 struct Footprint {
   KeySet all{};

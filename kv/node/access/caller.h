@@ -27,11 +27,6 @@ struct Login {
   std::shared_ptr<const Principal> principal;
 };
 
-/// A direct write is logged, applied and answered within the call that makes it, if its node has no
-/// peers and nothing has to be waited for. Any other write is posted: it joins a batch, whose steps
-/// are tasks of the event loop. A write that waits at any step goes on as a posted one.
-enum class WriteWay : std::uint8_t { kPosted, kDirect };
-
 /// Per-call options for a protocol whose rules differ from the store's.
 struct CallTerms {
   /// The request continues a call that admission control has already accepted. Its bytes count, but
@@ -43,8 +38,6 @@ struct CallTerms {
   std::uint64_t min_revision = 0;
   /// A thread of the embedding program blocks on the answer; see AuthStamp::blocks_thread.
   bool blocks_thread = false;
-  /// kDirect is only for a call from outside the node's own code and callbacks.
-  WriteWay way = WriteWay::kPosted;
 };
 
 struct Caller {

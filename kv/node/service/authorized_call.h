@@ -68,9 +68,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   void arrive() {
     if (policy_check_ == PolicyCheck::kBefore || is_identity_in_doubt())
       return confirm_then(&AuthorizedCall::announce);
-    way_ = who_.terms.way;
     announce();
-    way_ = WriteWay::kPosted;
   }
 
  private:
@@ -133,8 +131,7 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
     const auto alive = this->shared_from_this();
     const TraceContext::Working resumed(parts_.runtime.trace(), trace_);
     const AuthContext pass{who_, auth_stamp_of(*judged_),
-                           judged_->unrestricted() ? nullptr : judged_,
-                           std::exchange(way_, WriteWay::kPosted)};
+                           judged_->unrestricted() ? nullptr : judged_};
     Callback<Value> answer = [alive](Result<Value>&& result) {
       alive->answered(std::move(result));
     };
@@ -211,12 +208,24 @@ class AuthorizedCall : public std::enable_shared_from_this<AuthorizedCall<Call>>
   const Micros timeout_;  // the call's original timeout
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
   bool confirmed_ = false;
-  WriteWay way_ = WriteWay::kPosted;  // Only an attempt within arrive() may be direct.
   std::shared_ptr<const Principal> judged_;
 };
 
-[[nodiscard]] inline AuthContext pass_of_program(const Caller& who, WriteWay way) {
-  return {who, {.blocks_thread = who.terms.blocks_thread}, nullptr, way};
+[[nodiscard]] inline AuthContext pass_of_program(const Caller& who) {
+  return {who, {.blocks_thread = who.terms.blocks_thread}};
+}
+
+inline void name_revision(Caller& who, Revision revision) {
+  who.terms.min_revision = std::max(who.terms.min_revision, revision);
+}
+
+/// Starts timing and tracing a request, which must pass the gate while the returned object lives.
+template <class T>
+TraceContext::Working time_and_trace(Services& parts, Timed what, Caller& who, Callback<T>& done) {
+  auto trace = parts.tracer.sample(what, who.trace);
+  what.trace_id = who.trace.trace_id;
+  parts.timings.watch(what, parts.runtime.now(), done);
+  return parts.tracer.follow(std::move(trace), done);
 }
 
 /// Runs a call of the embedding program once the revision that the call names is known.
@@ -224,13 +233,14 @@ template <class Call>
 void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Caller& who,
                     Callback<typename Call::Value> done) {
   const Micros deadline = parts.ticker.deadline_of(call->intent().timeout);
-  parts.named_revisions.await(
-      call->intent(), who, deadline, [=, &parts](const Result<void>& known) mutable {
-        if (!known) return done(known.error());
-        allow_until(*call, deadline, parts.runtime.now());
-        if (auto refused = parts.gate.admit(call->intent(), who)) return done(std::move(*refused));
-        run_routed(parts, *call, pass_of_program(who, WriteWay::kPosted), std::move(done));
-      });
+  parts.named_revisions.await(call->intent(), who, deadline,
+                              [=, &parts](const Result<void>& known) mutable {
+                                if (!known) return done(known.error());
+                                allow_until(*call, deadline, parts.runtime.now());
+                                if (auto refused = parts.gate.admit(call->intent(), who))
+                                  return done(std::move(*refused));
+                                run_routed(parts, *call, pass_of_program(who), std::move(done));
+                              });
 }
 
 /// Shows a call to the observers, checks it at the gate, and runs it if it is admitted.
@@ -247,7 +257,7 @@ void pass_gate(Services& parts, Call&& call, Caller&& who, Callback<typename Cal
   if (!parts.named_revisions.accepts(what, who))
     return run_when_named(parts, std::make_shared<Call>(std::forward<Call>(call)), who,
                           std::move(done));
-  run_routed(parts, call, pass_of_program(who, who.terms.way), std::move(done));
+  run_routed(parts, call, pass_of_program(who), std::move(done));
 }
 
 }  // namespace cairn::kv

@@ -46,18 +46,6 @@
 namespace cairn::kv {
 namespace {
 
-void give_result(const Callback<PutResult>& done, Answer& a) {
-  done(PutResult{a.revision, a.version, a.created, std::move(a.previous), a.replayed});
-}
-
-void give_result(const Callback<RemoveResult>& done, Answer& a) {
-  done(RemoveResult{a.deleted > 0, a.revision, std::move(a.previous), a.replayed});
-}
-
-void give_result(const Callback<BatchResult>& done, const Answer& a) {
-  done(BatchResult{a.revision, a.deleted, a.replayed});
-}
-
 /// Runs a synchronous request past the observers and the gate. Returns the refusal, if any.
 std::optional<Error> pass_at_once(Services& parts, const Intent& what, const Caller& who) {
   if (who.is_outsider()) parts.access.copy.look();
@@ -67,35 +55,6 @@ std::optional<Error> pass_at_once(Services& parts, const Intent& what, const Cal
   if (refused) parts.access.rights.count(*refused, who);
   done(refused ? Result<bool>(*refused) : Result<bool>(true));
   return refused;
-}
-
-void name_revision(Caller& who, Revision revision) {
-  who.terms.min_revision = std::max(who.terms.min_revision, revision);
-}
-
-/// Starts timing and tracing a request, which must pass the gate while the returned object lives.
-template <class T>
-TraceContext::Working time_and_trace(Services& parts, Timed what, Caller& who, Callback<T>& done) {
-  auto trace = parts.tracer.sample(what, who.trace);
-  what.trace_id = who.trace.trace_id;
-  parts.timings.watch(what, done);
-  return parts.tracer.follow(std::move(trace), done);
-}
-
-/// Passes a put, a remove or a batch to the gate. It consumes `done` and `who`.
-template <class T>
-void submit_write(Services& parts, CommandCall&& call, const WriteOptions& options,
-                  Callback<T>& done, Caller& who) {
-  const raft::GroupId group = group_for(call.command, 0, parts.routes);
-  const auto traced = time_and_trace(parts, {"write", options.explain, group}, who, done);
-  auto answered = [done = std::move(done)](Result<Answer>&& answer) {
-    if (!answer) return done(answer.error());
-    if (answer->error) return done(refusal_of(*answer));
-    give_result(done, *answer);
-  };
-  name_revision(who, options.min_revision);
-  call.timeout = options.timeout;
-  pass_gate(parts, std::move(call), std::move(who), std::move(answered));
 }
 
 /// Calls `done` once the local replica has applied the committed `revision`, or the wait fails.
@@ -163,20 +122,6 @@ void Node::submit(Command&& command, std::uint32_t partition, Timeout timeout,
                   Callback<Answer>&& done, Caller who) {
   pass_gate(*parts_, CommandCall{{}, std::move(command), partition, timeout}, std::move(who),
             std::move(done));
-}
-
-void Node::put(std::string key, std::string value, WriteOptions options, Callback<PutResult> done,
-               Caller who) {
-  submit_write(*parts_, {{}, put_command(std::move(key), std::move(value), options)}, options, done,
-               who);
-}
-
-void Node::remove(std::string key, WriteOptions options, Callback<RemoveResult> done, Caller who) {
-  submit_write(*parts_, {{}, remove_command(std::move(key), options)}, options, done, who);
-}
-
-void Node::write(WriteBatch batch, WriteOptions options, Callback<BatchResult> done, Caller who) {
-  submit_write(*parts_, {{}, batch_command(std::move(batch), options)}, options, done, who);
 }
 
 void Node::client_command(Command&& command, std::uint32_t partition, Timeout timeout,

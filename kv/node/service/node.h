@@ -46,6 +46,13 @@ class RequestObserver;
 class Shutdown;
 class TickSchedule;
 
+/// Gives a direct write the callback for its answer, once it turns out that it has to wait.
+template <class T>
+using Later = std::function<Callback<T>()>;
+/// The result of a direct write, or nullopt if it has taken a callback from its Later.
+template <class T>
+using Direct = std::optional<Result<T>>;
+
 class Node {
  public:
   /// Locks the directory, writes this boot's identity and, if the cluster is bootstrapped, opens
@@ -72,6 +79,18 @@ class Node {
   void get(std::string key, ReadOptions options, Callback<ReadResult> done, Caller who = {});
   void scan(ScanOptions options, Callback<ScanResult> done, Caller who = {});
   void request(Request request, Callback<Reply> done, Caller who = {});
+  /// A direct write is checked, logged and applied within the call, which returns its result. That
+  /// needs an idle node without peers. Any other write is posted: it joins a batch, whose steps are
+  /// tasks of the event loop. A direct write that must wait at any step goes on as a posted one.
+  /// These four must not be called from the node's own code or callbacks.
+  Direct<PutResult> put_directly(std::string&& key, std::string&& value, WriteOptions&& options,
+                                 const Later<PutResult>& later, Caller&& who);
+  Direct<RemoveResult> remove_directly(std::string&& key, WriteOptions&& options,
+                                       const Later<RemoveResult>& later, Caller&& who);
+  Direct<BatchResult> write_directly(WriteBatch&& batch, WriteOptions&& options,
+                                     const Later<BatchResult>& later, Caller&& who);
+  /// Of all requests, only a transaction that goes through the log can be direct.
+  Direct<Reply> request_directly(Request&& request, const Later<Reply>& later, Caller&& who);
   /// Like request(), but passes `done` the request's own reply type.
   template <class Asked>
   void ask(Asked asked, Callback<typename Asked::Reply> done, Caller who = {}) {

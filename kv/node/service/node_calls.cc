@@ -102,7 +102,7 @@ void CommandCall::run(Services& parts, const AuthContext& pass, Callback<Answer>
   command.epoch = 0;  // This node routes the command, whichever map the client used.
   const raft::GroupId group = group_for(command, partition, parts.routes);
   parts.write_router.submit(group, std::move(command), parts.ticker.deadline_of(timeout),
-                            std::move(done), pass.way);
+                            std::move(done));
 }
 
 bool CommandCall::conclude(const Principal& user, Answer& answer, Micros /*waited*/) {

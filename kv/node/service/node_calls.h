@@ -30,8 +30,6 @@ struct AuthContext {
   AuthStamp auth_stamp{};
   /// The user whose rights restrict the call, or null if the caller may do everything.
   std::shared_ptr<const Principal> user{};
-  /// That of the caller's terms, unless the call has waited.
-  WriteWay way = WriteWay::kPosted;
 };
 
 /// The default members of a call. Each kind of call hides those that it needs to change.

@@ -31,7 +31,7 @@ Callback<T> as_reply(Callback<Reply>&& done) {
 // Transactions.
 void answer(Services& parts, Txn&& txn, const AuthContext& pass, Callback<Reply> done) {
   const Micros deadline = parts.ticker.deadline_of(txn.timeout);
-  parts.transactions.answer(std::move(txn), deadline, std::move(done), pass.auth_stamp, pass.way);
+  parts.transactions.answer(std::move(txn), deadline, std::move(done), pass.auth_stamp);
 }
 
 void answer_peer(Services& parts, raft::GroupId group, Txn&& txn, Micros deadline,

@@ -21,7 +21,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
       : parts_(parts),
         call_(std::move(call)),
         who_(pass.who),
-        pass_{who_, pass.auth_stamp, pass.user, pass.way},
+        pass_{who_, pass.auth_stamp, pass.user},
         waits_until_(parts.runtime.now() + call_.wait_left()),
         deadline_(waits_until_ + call_.intent().timeout.or_else(parts.runtime.options().timeout)) {
     call_.prepare(parts_);
@@ -39,7 +39,6 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
     Call(call_).run(parts_, pass_, std::move(done));
   }
   bool prepare_repeat() {
-    pass_.way = WriteWay::kPosted;
     const Micros now = parts_.runtime.now();
     if (now >= deadline_ || refuse_changes(parts_.life, parts_.membership)) return false;
     const Micros wait = std::max(waits_until_ - now, Micros{0});
@@ -50,7 +49,7 @@ class RoutedCall : public std::enable_shared_from_this<RoutedCall<Call>> {
   Services& parts_;
   Call call_;
   const Caller who_;
-  AuthContext pass_;
+  const AuthContext pass_;
   const Micros waits_until_, deadline_;
   const std::shared_ptr<RequestTrace> trace_ = parts_.runtime.trace().sampled();
 };

@@ -52,10 +52,11 @@ struct Services : NodeParts {
   AccessControl access{runtime, policy_needs(), policy_submit()};
   Gate gate{life, runtime, membership, routes, disk, access.rights};
   ConflictQueue conflicts{runtime, replicas, storage};
+  CommitTurns commit_turns{runtime, round_trips};
   WritePacer pacer{runtime, ticker, replicas, merges, round_trips};
   CatchUpPacer catch_up_pacer{runtime, upkeep.log(), pacer};
-  Writes writes{life,   runtime, membership, routes,    storage, replicas,  links,
-                levels, router,  forwarder,  conflicts, pacer,   map_waits, driver};
+  Writes writes{life,   runtime,   membership, routes,       storage, replicas,  links, levels,
+                router, forwarder, conflicts,  commit_turns, pacer,   map_waits, driver};
   AnswerMemory answer_memory{life, runtime, membership, reads.budget(Reads::Large::kLogged)};
   WriteRouter write_router{routes, writes, answer_memory, write_detours()};
 

@@ -76,30 +76,29 @@ template CallPtr<StateReport> World::call(NodeId,
 template CallPtr<std::uint64_t> World::call(NodeId,
                                             std::function<void(Node&, Callback<std::uint64_t>)>);
 
-WriteWay World::next_way() const {
-  const std::uint64_t every = options_.posts_every;
-  return every != 0 && (last_call_ + 1) % every == 0 ? WriteWay::kPosted : WriteWay::kDirect;
+bool World::posts_next() const {
+  return options_.posts_every != 0 && (last_call_ + 1) % options_.posts_every == 0;
 }
 
 CallPtr<PutResult> World::put(NodeId at, std::string key, std::string value, WriteOptions options,
                               Caller who) {
-  who.terms.way = next_way();
-  return call<PutResult>(at, [=](Node& node, Callback<PutResult> done) {
-    node.put(key, value, options, std::move(done), who);
+  return call<PutResult>(at, [=, posts = posts_next()](Node& node, Callback<PutResult> done) {
+    begin_write<&Node::put, &Node::put_directly>(node, posts, std::move(done), who, key, value,
+                                                 options);
   });
 }
 
 CallPtr<RemoveResult> World::remove(NodeId at, std::string key, WriteOptions options, Caller who) {
-  who.terms.way = next_way();
-  return call<RemoveResult>(at, [=](Node& node, Callback<RemoveResult> done) {
-    node.remove(key, options, std::move(done), who);
+  return call<RemoveResult>(at, [=, posts = posts_next()](Node& node, Callback<RemoveResult> done) {
+    begin_write<&Node::remove, &Node::remove_directly>(node, posts, std::move(done), who, key,
+                                                       options);
   });
 }
 
 CallPtr<BatchResult> World::write(NodeId at, WriteBatch batch, WriteOptions options, Caller who) {
-  who.terms.way = next_way();
-  return call<BatchResult>(at, [=](Node& node, Callback<BatchResult> done) {
-    node.write(batch, options, std::move(done), who);
+  return call<BatchResult>(at, [=, posts = posts_next()](Node& node, Callback<BatchResult> done) {
+    begin_write<&Node::write, &Node::write_directly>(node, posts, std::move(done), who, batch,
+                                                     options);
   });
 }
 

@@ -50,7 +50,7 @@ struct WorldOptions {
   /// How fast the nodes write their tables; 0: it takes no time.
   std::uint64_t merge_bytes_per_second = 0;
   bool members_apply_on_loop = false;  // See NodeSeams.
-  /// Writes ask for WriteWay::kDirect, but for every so many calls; 0 makes no exception.
+  /// Writes ask to be direct, but for every so many calls; 0 makes no exception.
   std::uint64_t posts_every = 4;
 };
 
@@ -242,7 +242,16 @@ class World {
  private:
   static constexpr const char* kPowerWentText = "the power went during the start";
 
-  [[nodiscard]] WriteWay next_way() const;
+  [[nodiscard]] bool posts_next() const;
+  /// Calls the node's method `Posted` or else `Directly`, and gives the answer to `done`.
+  template <auto Posted, auto Directly, class T, class... Arguments>
+  static void begin_write(Node& node, bool posts, Callback<T> done, Caller who,
+                          Arguments... arguments) {
+    if (posts) return (node.*Posted)(std::move(arguments)..., std::move(done), std::move(who));
+    const Later<T> later = [&done] { return done; };
+    if (Direct<T> result = (node.*Directly)(std::move(arguments)..., later, std::move(who)))
+      done(std::move(*result));
+  }
 
   struct Life;
   class Witness;
@@ -321,17 +330,15 @@ CallPtr<typename R::Reply> World::request(NodeId at, R request, Caller who) {
   typed->at = at;
   typed->invoked = now();
   const auto reply = std::make_shared<Reply>();
-  who.terms.way = next_way();
-  const auto carrier = call<bool>(at, [reply, request = std::move(request), who = std::move(who)](
-                                          Node& node, Callback<bool> done) {
-    node.request(
-        request,
-        [reply, done = std::move(done)](Result<Reply> answer) {
-          if (!answer) return done(answer.error());
-          *reply = std::move(*answer);
-          done(true);
-        },
-        who);
+  const auto carrier = call<bool>(at, [reply, request = std::move(request), who = std::move(who),
+                                       posts = posts_next()](Node& node, Callback<bool> done) {
+    auto answered = [reply, done = std::move(done)](Result<Reply> answer) {
+      if (!answer) return done(answer.error());
+      *reply = std::move(*answer);
+      done(true);
+    };
+    begin_write<&Node::request, &Node::request_directly, Reply>(node, posts, std::move(answered),
+                                                                who, Request(request));
   });
   carrier->then = [typed, reply](Call<bool>& ended) {
     typed->answered = ended.answered;

@@ -22,6 +22,17 @@ inline Error forked_away() {
       "after fork() or daemon()");
 }
 
+/// The answer to a call that the store has dropped.
+inline Error dropped_by_stop(Committed committed) {
+  return Error(committed == Committed::kUnknown ? Errc::kOutcomeUnknown : Errc::kShuttingDown,
+               "the store has stopped", committed);
+}
+
+[[nodiscard]] inline Error in_programs_terms(const Host& host, Error error) {
+  error.detail = host.in_programs_terms(std::move(error.detail));
+  return host.final_if_stopped(std::move(error));
+}
+
 /// Owns a caller's callback and sees that it runs once. Handed on by shared_ptr, since tasks are
 /// copyable; whoever drops the last copy without an answer gives one.
 template <class T>
@@ -38,10 +49,7 @@ class OneAnswer {
   OneAnswer(const OneAnswer&) = delete;
   OneAnswer& operator=(const OneAnswer&) = delete;
   ~OneAnswer() {
-    if (!done_) return;
-    const bool unknown = begun_ && dropped_ == Committed::kUnknown;
-    give(Error(unknown ? Errc::kOutcomeUnknown : Errc::kShuttingDown, "the store has stopped",
-               unknown ? Committed::kUnknown : Committed::kNo));
+    if (done_) give(dropped_by_stop(begun_ ? dropped_ : Committed::kNo));
   }
 
   /// The node has been asked: from now on a write that gets lost may have taken effect.
@@ -56,7 +64,8 @@ class OneAnswer {
     if (net::AsioLoop::has_deferred() ||
         (embedder_ != nullptr && !only_wakes_ && net::AsioLoop::in_borrowed_turn()))
       return defer(std::move(result));
-    if (!result && embedder_ != nullptr) result = in_programs_terms(std::move(result).error());
+    if (!result && embedder_ != nullptr)
+      result = in_programs_terms(*embedder_, std::move(result).error());
     auto done = std::exchange(done_, nullptr);
     if (embedder_ == nullptr || only_wakes_) {
       done(std::move(result));
@@ -69,11 +78,6 @@ class OneAnswer {
   }
 
  private:
-  [[nodiscard]] Error in_programs_terms(Error error) const {
-    error.detail = embedder_->in_programs_terms(std::move(error.detail));
-    return embedder_->final_if_stopped(std::move(error));
-  }
-
   /// The callback moves last, so that it is still here if memory runs out.
   void defer(Result<T>&& result) {
     const auto later = std::make_shared<OneAnswer>(nullptr, dropped_, embedder_);

@@ -65,6 +65,14 @@ struct Store::Impl final : Driver {
     return host->left_behind() ? nullptr : stop_tasks->add(task);
   }
 
+  std::optional<Result<PutResult>> try_put(std::string_view key, std::string_view value,
+                                           WriteOptions& options) override;
+  std::optional<Result<RemoveResult>> try_remove(std::string_view key,
+                                                 WriteOptions& options) override;
+  std::optional<Result<BatchResult>> try_write(const WriteBatch& batch,
+                                               WriteOptions& options) override;
+  std::optional<Result<Reply>> try_request(Request& request) override;
+
   std::optional<ReadResult> try_get(std::string_view key, const ReadOptions& options) override;
   std::optional<ScanResult> try_scan(const ScanOptions& options) override;
   std::shared_ptr<DirectSnapshot> try_snapshot() override;

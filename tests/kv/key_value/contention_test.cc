@@ -46,13 +46,16 @@ struct Drained {
 
 constexpr int kJobs = 320;
 
-Drained drain_queue(std::size_t workers) {
+/// The workers are spread over so many nodes, beginning with `first_node`.
+Drained drain_queue(std::size_t workers, std::size_t nodes = 1, std::uint64_t first_node = 1) {
   sim::Cluster cluster(1);
   EXPECT_TRUE(cluster.start() && takes_transactions(cluster.node(1)));
   WriteBatch jobs;
   for (int i = 0; i < kJobs; ++i) jobs.put("job/" + std::to_string(1000 + i), "");
   cluster.node(1).write(jobs).value();
-  const auto counted = std::make_shared<CommitCountingDriver>(cluster.node(1));
+  std::vector<std::shared_ptr<CommitCountingDriver>> drivers(nodes);
+  for (std::size_t i = 0; i < nodes; ++i)
+    drivers[i] = std::make_shared<CommitCountingDriver>(cluster.node(first_node + i));
   const auto claim = [](Transaction& t) {
     const std::vector<Item> head = t.list("job/", 1);
     head.empty() ? t.abort() : (void)t.remove(head.front().key);
@@ -61,7 +64,8 @@ Drained drain_queue(std::size_t workers) {
   const sim::Duration begun = cluster.now();
   std::size_t ended = 0;
   std::function<void(std::size_t)> work = [&](std::size_t worker) {
-    KeyValue(counted).async_transact(claim, {}, [&, worker](const Result<TransactResult>& result) {
+    KeyValue kv(drivers[worker % nodes]);
+    kv.async_transact(claim, {}, [&, worker](const Result<TransactResult>& result) {
       EXPECT_EQ(outcome_of(result), "ok");
       if (!result || !result->committed) return (void)++ended;
       ++drained.claims[worker];
@@ -72,7 +76,7 @@ Drained drain_queue(std::size_t workers) {
   for (std::size_t worker = 0; worker < workers; ++worker) work(worker);
   EXPECT_TRUE(cluster.run_until([&] { return ended == workers; }, 10min));
   EXPECT_EQ(std::accumulate(drained.claims.begin(), drained.claims.end(), 0), kJobs);
-  drained.commits = counted->commits;
+  for (const auto& driver : drivers) drained.commits += driver->commits;
   return drained;
 }
 
@@ -84,6 +88,39 @@ TEST(Contention, WorkersOfOneQueue_TakeTurns) {
     EXPECT_GT(alone.took.count(), together.took.count() * 8 / 10) << workers;
     EXPECT_GT(std::ranges::min(together.claims), kJobs / workers / 2) << workers;
   }
+}
+
+TEST(Contention, WorkersAtAllNodes_TakeTurns) {
+  sim::Duration alone{};  // the mean of one worker at each node
+  for (const std::uint64_t node : {1, 2, 3}) alone += drain_queue(1, 1, node).took / 3;
+  for (const int workers : {3, 16}) {
+    const Drained together = drain_queue(workers, 3);
+    EXPECT_GT(alone.count(), together.took.count() * 8 / 10) << workers;
+    EXPECT_GT(std::ranges::min(together.claims), kJobs / workers / 2) << workers;
+  }
+}
+
+TEST(Contention, SenderThatAlwaysFails_CostsTheOthersLittle) {
+  const auto updates_in_two_seconds = [](sim::Duration between_failures) {
+    sim::Cluster cluster(1);
+    EXPECT_TRUE(cluster.start() && takes_transactions(cluster.node(1)));
+    const Revision outdated = cluster.node(1).put("n", "0").value().revision;
+    const Txn too_late{.conditions = {Compare::revision_is("n", outdated - 1)},
+                       .then = {TxnOp::put("n", "0")}};
+    const sim::Duration end = cluster.now() + 2s;
+    int updates = 0;
+    for (sim::Duration next = cluster.now(); cluster.now() < end; ++updates) {
+      if (cluster.now() >= next) {
+        cluster.node(2).async_txn(too_late, nullptr);
+        next = cluster.now() + between_failures;
+      }
+      cluster.node(1).transact([](Transaction& t) { t.put("n", t.number("n") + 1); }).value();
+    }
+    return updates;
+  };
+  const int undisturbed = updates_in_two_seconds(1h);
+  for (const sim::Duration between_failures : {30ms, 100ms})
+    EXPECT_GT(updates_in_two_seconds(between_failures), undisturbed * 3 / 4);
 }
 
 TEST(Contention, ConflictAmongReads_InvolvesNoOtherPartition) {

@@ -6,6 +6,8 @@
 namespace cairn::kv::sim {
 namespace {
 
+enum class WriteWay { kPosted, kDirect };
+
 /// Makes the seed's writes at a lone node, and notes all that they leave behind.
 class Transcript final : public Observer {
  public:
@@ -107,6 +109,55 @@ TEST(DirectWrite, GivesTheAnswersLogEntriesAndStateHashOfAPostedOne) {
     ASSERT_EQ(direct.lines.size(), posted.lines.size());
     for (std::size_t i = 0; i < direct.lines.size(); ++i)
       ASSERT_EQ(direct.lines[i], posted.lines[i]) << "line " << i;
+  }
+}
+
+/// Makes a write at an idle lone node, and says whether the call has returned its result.
+template <class T, class Write>
+bool returns_its_result(Story& story, Write write) {
+  story.world.run_for(Time(50'000));
+  bool has_returned = false;
+  int callbacks = 0;
+  const auto call = story.world.call<bool>(1, [&](Node& node, const Callback<bool>& done) {
+    const auto answered = [done](const Result<T>& result) { done(result.has_value()); };
+    const Direct<T> result = write(node, Later<T>([&] { return ++callbacks, answered; }));
+    has_returned = result.has_value();
+    if (result) answered(*result);
+  });
+  EXPECT_TRUE(story.finish(call).value());
+  EXPECT_EQ(callbacks, has_returned ? 0 : 1);
+  return has_returned;
+}
+
+TEST(DirectWrite, ReturnsItsResult_AndTakesACallbackOnlyToWaitForASync) {
+  for (const Storage storage : {Storage::kBackgroundSync, Storage::kDurable}) {
+    for (const std::uint32_t partitions : {1, 4}) {
+      Story story(Story::options(1, 1, [=](Options& options) {
+        options.storage = storage;
+        options.partitions = partitions;
+      }));
+      ASSERT_TRUE(story.up());
+      story.world.run_for(seconds{10});
+      ASSERT_TRUE(story.finish(story.world.put(1, "k", "the first write after a pause is synced")));
+      const auto put = [](Node& node, const auto& later) {
+        return node.put_directly("{a}1", "1", {}, later, {});
+      };
+      const auto remove = [](Node& node, const auto& later) {
+        return node.remove_directly("{a}1", {}, later, {});
+      };
+      const auto batch = [](Node& node, const auto& later) {
+        return node.write_directly(std::move(WriteBatch().put("{a}1", "1").remove("{a}2")), {},
+                                   later, {});
+      };
+      const auto commit = [](Node& node, const auto& later) {
+        return node.request_directly(Txn{.then = {TxnOp::add("{a}1", 1)}}, later, {});
+      };
+      const bool waits = storage == Storage::kDurable;
+      EXPECT_NE(returns_its_result<PutResult>(story, put), waits) << partitions;
+      EXPECT_NE(returns_its_result<RemoveResult>(story, remove), waits) << partitions;
+      EXPECT_NE(returns_its_result<BatchResult>(story, batch), waits) << partitions;
+      EXPECT_NE(returns_its_result<Reply>(story, commit), waits) << partitions;
+    }
   }
 }
 

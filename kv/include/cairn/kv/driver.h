@@ -113,6 +113,26 @@ class Driver {
   /// A fast path like try_get(), for get_many() and the reads of a blocking transaction. With null
   /// they are sent as requests.
   [[nodiscard]] virtual std::shared_ptr<DirectSnapshot> try_snapshot() { return nullptr; }
+
+  /// Fast paths that a blocking write tries first. They block until they have the result, and may
+  /// consume what they can change. Or they change nothing, and return nullopt to fall back to
+  /// put(), remove(), write() or request().
+  [[nodiscard]] virtual std::optional<Result<PutResult>> try_put(std::string_view /*key*/,
+                                                                 std::string_view /*value*/,
+                                                                 WriteOptions& /*options*/) {
+    return std::nullopt;
+  }
+  [[nodiscard]] virtual std::optional<Result<RemoveResult>> try_remove(std::string_view /*key*/,
+                                                                       WriteOptions& /*options*/) {
+    return std::nullopt;
+  }
+  [[nodiscard]] virtual std::optional<Result<BatchResult>> try_write(const WriteBatch& /*batch*/,
+                                                                     WriteOptions& /*options*/) {
+    return std::nullopt;
+  }
+  [[nodiscard]] virtual std::optional<Result<Reply>> try_request(Request& /*request*/) {
+    return std::nullopt;
+  }
 };
 
 }  // namespace cairn::kv

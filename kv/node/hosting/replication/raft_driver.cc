@@ -60,34 +60,49 @@ void RaftDriver::process_ready() {
 
 bool RaftDriver::is_idle_alone(const Replica& replica) const {
   return runtime_.seams().transport == nullptr && life_.works() && !pump_scheduled_ &&
-         written_.empty() && replica.waiting() == 0 && storage_.apply().idle();
+         written_.empty() && replica.serves() && replica.waiting() == 0 &&
+         storage_.apply().idle() && (shares_nothing() || proposal_batcher_.expects_nobody());
 }
 
 /// The replica stays dirty, so process_ready() goes on from any step that would have to wait.
-void RaftDriver::write_directly(Replica& replica, const Command& command, Micros deadline,
-                                Replica::ProposeDone done) {
+std::optional<Answer> RaftDriver::write_directly(
+    Replica& replica, const Command& command, Micros deadline, PhaseSpans& spans,
+    const std::function<Replica::ProposeDone()>& later) {
   pump_scheduled_ = true;  // process_ready() follows below
-  replica.propose_entry(encode_entry(command), deadline, std::move(done), is_plain_batch(command));
-  release_writes(Micros{0});
-  replica.take_output(written_);
-  if (written_.size() == 1 && storage_.commit_now()) {
-    PersistUnderWay stored = std::move(written_.front());
-    written_.clear();
-    replica.persisted(stored.token, std::move(stored.messages_after));
-    log_write_begun_();
-    replica.take_output(written_);
-    storage_.apply().apply_now(replica.last(), command);
+  std::optional<Answer> answer;
+  const bool plain = is_plain_batch(command);
+  if (const raft::Index index = replica.propose_now(encode_entry(command), deadline, plain)) {
+    std::vector<ApplyResult> applied;
+    if (commit_directly(replica)) applied = storage_.apply().apply_now(index, command);
+    if (!applied.empty()) answer = replica.take_answer(applied.front(), spans);
+    if (!answer) replica.answer_later(index, later());
+    if (!applied.empty()) storage_.apply().report(std::move(applied));
+  } else {
+    replica.propose_entry(encode_entry(command), deadline, later(), plain);
   }
   if (pump_scheduled_) process_ready();
+  return answer;
+}
+
+bool RaftDriver::commit_directly(Replica& replica) {
+  replica.take_output(written_);
+  if (written_.size() != 1 || !storage_.commit_now()) return false;
+  PersistUnderWay stored = std::move(written_.front());
+  written_.clear();
+  replica.persisted(stored.token, std::move(stored.messages_after));
+  log_write_begun_();
+  replica.take_output(written_);
+  return true;
+}
+
+bool RaftDriver::shares_nothing() const {
+  return runtime_.seams().transport == nullptr && runtime_.options().storage != Storage::kDurable;
 }
 
 void RaftDriver::release_writes(Micros interval) {
   const bool paced = interval.count() != 0 && proposal_batcher_.gathers();
   const bool due = paced && write_pace_.is_due(runtime_.now(), interval);
-  // Do not batch without peers or syncs: the writes would have no cost to share.
-  const bool shares_nothing =
-      runtime_.seams().transport == nullptr && runtime_.options().storage != Storage::kDurable;
-  for (const raft::GroupId group : proposal_batcher_.begin_turn(due || shares_nothing))
+  for (const raft::GroupId group : proposal_batcher_.begin_turn(due || shares_nothing()))
     if (Replica* const stayed = replicas_.find(group)) mark_dirty(*stayed);
   if (paced && proposal_batcher_.open()) write_pace_.left(runtime_.now());
 }

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -57,9 +58,12 @@ class RaftDriver final : public ReplicaHost {
   void schedule_ready();
   /// Says whether the node has no peers, and the replica would log and apply a proposal next.
   [[nodiscard]] bool is_idle_alone(const Replica& replica) const;
-  /// Makes a direct write (WriteWay) to a replica that is_idle_alone().
-  void write_directly(Replica& replica, const Command& command, Micros deadline,
-                      Replica::ProposeDone done);
+  /// Logs and applies a command at a replica that is_idle_alone(), and returns its answer and its
+  /// `spans`. If a step has to wait, it returns nullopt, and the outcome goes to the callback that
+  /// it gets from `later`.
+  [[nodiscard]] std::optional<Answer> write_directly(
+      Replica& replica, const Command& command, Micros deadline, PhaseSpans& spans,
+      const std::function<Replica::ProposeDone()>& later);
   /// Syncs the replicas' pending log writes, and then notifies the replicas.
   void commit_written();
   /// Notes that a peer's entries will be written in the next turn of the loop, so that other writes
@@ -118,6 +122,10 @@ class RaftDriver final : public ReplicaHost {
     return runtime_.cluster_clock().newest_revision();
   }
 
+  /// Writes the replica's new entry to the log and commits it, unless that would have to wait.
+  [[nodiscard]] bool commit_directly(Replica& replica);
+  /// Says whether writes have no cost to share, as without peers and syncs.
+  [[nodiscard]] bool shares_nothing() const;
   /// Decides whether the batched writes are proposed in this turn of the event loop. `interval` is
   /// the result of round_interval().
   void release_writes(Micros interval);

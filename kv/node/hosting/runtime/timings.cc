@@ -81,6 +81,14 @@ TimingPtr Timings::conclude(const Timed& what, Micros begun, Micros took,
   return std::make_shared<const Timing>(timing_of(spans, took, what.waits));
 }
 
+void Timings::note_direct_write(const Timed& what, Micros begun, const PhaseSpans& spans,
+                                std::optional<Errc> failure) {
+  const Micros took = runtime_.now() - begun;
+  if (slow_after_.count() == 0 || took <= slow_after_) return;
+  const TraceContext::Scope shown(&runtime_.trace(), &spans);
+  (void)conclude(what, begun, took, failure);
+}
+
 void Timings::note_slow_read(const Timed& what, ReadPath path, Micros took) {
   PhaseSpans spans;
   spans.add({.kind = PhaseSpan::Kind::kRead, .path = path, .took = took});

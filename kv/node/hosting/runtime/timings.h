@@ -47,11 +47,11 @@ class Timings {
   Timings(NodeRuntime& runtime, const PartitionMap& map)
       : runtime_(runtime), map_(map), slow_after_(runtime.options().slow_request) {}
 
-  /// Times a request from now until `done` is called.
+  /// Times a request until `done` is called.
   template <class T>
-  void watch(const Timed& what, Callback<T>& done) {
+  void watch(const Timed& what, Micros begun, Callback<T>& done) {
     if (!what.explain && slow_after_.count() == 0) return;
-    done = [this, what, begun = runtime_.now(), inner = std::move(done)](Result<T>&& result) {
+    done = [this, what, begun, inner = std::move(done)](Result<T>&& result) {
       const Micros took = runtime_.now() - begun;
       if (what.explain || took > slow_after_)
         if (TimingPtr timing = conclude(what, begun, took, failure_in(result)))
@@ -65,6 +65,9 @@ class Timings {
   [[nodiscard]] Callback<Answer> explained(const Timed& what,
                                            std::function<void(Result<Answer>, TimingPtr)> done);
 
+  /// Records a direct write that has just ended, if it was slow.
+  void note_direct_write(const Timed& what, Micros begun, const PhaseSpans& spans,
+                         std::optional<Errc> failure);
   /// Records a slow read that another thread has just served.
   void note_slow_read(const Timed& what, ReadPath path, Micros took);
 

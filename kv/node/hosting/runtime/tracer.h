@@ -20,6 +20,7 @@ class Tracer {
  public:
   Tracer(NodeRuntime& runtime, const PartitionMap& map);
 
+  [[nodiscard]] bool is_on() const { return is_on_; }
   /// Returns the request's trace, or null if it is not sampled. If the request begins a new trace,
   /// `parent` gets that trace's id.
   [[nodiscard]] std::shared_ptr<RequestTrace> sample(const Timed& what, TraceParent& parent) {

@@ -128,14 +128,14 @@ void ApplyStage::start_batch(Batch batch, std::size_t bytes) {
   note_cost(begun);
 }
 
-void ApplyStage::apply_now(raft::Index index, const Command& command) {
+std::vector<ApplyResult> ApplyStage::apply_now(raft::Index index, const Command& command) {
   if (stopped_ || batches_under_way_ > 0 || pending_.size() != 1 ||
       pending_.front().entry.index != index)
-    return;
+    return {};
   if (is_plain_write(command)) pending_.front().command = &command;
   if (!applies_here(pending_, pending_bytes_) || *failure_) {
     pending_.front().command = nullptr;
-    return;
+    return {};
   }
   // The item leaves the queue first, because it must not outlive `command` if the engine throws.
   const ApplyItem item = std::move(pending_.front());
@@ -146,8 +146,10 @@ void ApplyStage::apply_now(raft::Index index, const Command& command) {
   const auto begun = on_home_->clock.monotonic();
   auto results = engine_->apply({&item, 1});
   note_cost(begun);
-  if (!results) *failure_ = results.error();
+  if (results) return std::move(*results);
+  *failure_ = results.error();
   finished(std::move(results));
+  return {};
 }
 
 void ApplyStage::note_cost(std::chrono::microseconds begun) {

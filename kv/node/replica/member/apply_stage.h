@@ -49,9 +49,11 @@ class ApplyStage : public std::enable_shared_from_this<ApplyStage> {
   /// `hurried`: somebody waits. Else a small batch gathers on, to be set going by a later kick: two
   /// wake-ups are dearer than what they would carry.
   void kick(bool hurried);
-  /// Applies the entry at `index`, which was made of `command`, and reports it within this call.
-  /// Does nothing unless that entry alone is queued, and home may apply it.
-  void apply_now(raft::Index index, const Command& command);
+  /// Applies the entry at `index`, which was made of `command`, and returns its result, for which
+  /// report() must follow. Returns none if the engine fails, if more than that entry is queued, or
+  /// if home may not apply it.
+  [[nodiscard]] std::vector<ApplyResult> apply_now(raft::Index index, const Command& command);
+  void report(std::vector<ApplyResult> results) { finished(std::move(results)); }
   /// What is added of this group from here on waits until it is raised past it or released; the
   /// last index added before, 0: none was.
   [[nodiscard]] raft::Index hold(raft::GroupId group);

@@ -47,6 +47,8 @@ class ProposalBatcher {
     quiet_looks_ = looks_ = 0;
     return std::exchange(stayed_, {});
   }
+  /// Says whether a write that came now would have no other to wait for.
+  [[nodiscard]] bool expects_nobody() const { return gathered_ + under_way_ == 0 && crowd_ <= 1; }
   /// Writes may leave in this turn.
   [[nodiscard]] bool open() const { return open_; }
   /// They may not, and this group has some.

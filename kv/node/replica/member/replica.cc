@@ -160,10 +160,7 @@ void Replica::pump(std::vector<PersistUnderWay>& persists) {
 }
 
 void Replica::take_output(std::vector<PersistUnderWay>& persists) {
-  if (frozen_) return;
-  (void)awake();
-  propose_gathered();
-  carry_out(core_.take_ready(), persists);
+  if (!frozen_) carry_out(awake().take_ready(), persists);
 }
 
 void Replica::apply_promptly() {

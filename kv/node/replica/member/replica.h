@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -210,6 +211,13 @@ class Replica {
   }
   /// As encode_entry() or blank_entry() made it. `plain` is what is_plain_batch() says of it.
   void propose_entry(std::string entry, Micros deadline, ProposeDone done, bool plain = false);
+  /// Proposes the entry of a direct write at once, and returns its index, or 0 if that cannot be
+  /// done. Nothing else may be waiting. One of the next two must follow before any other task.
+  [[nodiscard]] raft::Index propose_now(std::string entry, Micros deadline, bool plain);
+  /// Ends that proposal and returns its answer, unless it must wait for a lock or a quota.
+  [[nodiscard]] std::optional<Answer> take_answer(const ApplyResult& result, PhaseSpans& spans);
+  /// Makes that proposal one like any other.
+  void answer_later(raft::Index index, ProposeDone done);
   /// Makes this leader stamp whatever it proposes from now on with at least this revision.
   void stamp_from(Revision revision) {
     if (revision != 0) revisions_.start_from(revision - 1, 0);
@@ -255,7 +263,7 @@ class Replica {
 
   /// One turn: proposes what was gathered, takes the core's Readys, and adds its Persists.
   void pump(std::vector<PersistUnderWay>& persists);
-  /// Does only the part of pump() that moves a proposal on. A whole turn must follow.
+  /// Does only the part of pump() that moves a direct write on. A whole turn must follow.
   void take_output(std::vector<PersistUnderWay>& persists);
   void persisted(raft::PersistToken token, std::vector<raft::Message> messages_after);
   void was_applied(const ApplyResult& result);
@@ -322,8 +330,14 @@ class Replica {
   raft::Core& awake();
   void propose_gathered();
   void refuse_gathered(ProposeResult::Kind kind);
-  void remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,
-                raft::Term term, Micros taken);
+  /// Stamps the writes and offers them to the core. It consumes those that the core accepts.
+  [[nodiscard]] raft::ProposeOutcome append(std::span<Gathered> writes);
+  void remember(std::span<Gathered> writes,
+                std::vector<std::shared_ptr<const std::string>> payloads,
+                const raft::Proposed& proposed, Micros taken);
+  /// Counts the round of a proposal that was applied, and completes its answer.
+  void conclude(const Pending& pending, Answer& answer, Micros now);
+  [[nodiscard]] PhaseSpans spans_of(const Pending& pending, Micros now) const;
   /// Calls back whoever proposed the entry, with its spans on the trace.
   void tell(const Pending& pending, ProposeResult&& result, Micros now);
   /// Notes which of the entries that were just committed are answered before they are applied.

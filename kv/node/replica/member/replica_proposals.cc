@@ -18,6 +18,10 @@ constexpr std::size_t kHeldBackBytesMax = 256u << 10;
 /// Bounds what is answered and not applied, and so how long a read waits for it.
 constexpr std::size_t kAnsweredBytesMax = 4u << 20;
 
+bool is_blocked_by_lock(const Answer& answer) {
+  return answer.error && conflict_in(answer);
+}
+
 }  // namespace
 
 void Replica::propose_entry(std::string entry, Micros deadline, ProposeDone done, bool plain) {
@@ -34,6 +38,34 @@ void Replica::propose_entry(std::string entry, Micros deadline, ProposeDone done
   gathered_.push_back({std::move(entry), deadline, std::move(done), plain});
   tell_batcher();
   host_.mark_dirty(*this);
+}
+
+raft::Index Replica::propose_now(std::string entry, Micros deadline, bool plain) {
+  (void)awake();
+  if (frozen_ || !serves() || entry.size() > kGatheredProposalBytesMax) return 0;
+  Gathered write{std::move(entry), deadline, [](const ProposeResult&) {}, plain};
+  if (append({&write, 1}) != raft::ProposeOutcome::kAccepted) return 0;
+  tell_batcher();
+  host_.mark_dirty(*this);
+  return pending_.back().index;
+}
+
+std::optional<Answer> Replica::take_answer(const ApplyResult& result, PhaseSpans& spans) {
+  std::optional<Answer> answer = result.answer;
+  if (pending_.empty() || !answer || is_shortfall(*answer) || is_blocked_by_lock(*answer))
+    return std::nullopt;
+  const Micros now = host_.now();
+  conclude(pending_.front(), *answer, now);
+  spans = spans_of(pending_.front(), now);
+  pending_.pop_front();
+  return answer;
+}
+
+/// The proposal is gone if a failure of the log or the engine has ended all that waited.
+void Replica::answer_later(raft::Index index, ProposeDone done) {
+  if (pending_.empty() || pending_.front().index != index)
+    return done({ProposeResult::Kind::kUnknown, {}, raft::kNobody, {}});
+  pending_.front().done = std::move(done);
 }
 
 void Replica::refuse_gathered(ProposeResult::Kind kind) {
@@ -66,6 +98,25 @@ void Replica::propose_gathered() {
   }
   if (!serves()) return;  // until the own no-op is applied
   if (holds_back()) return;
+  switch (append(gathered_)) {
+    case raft::ProposeOutcome::kAccepted:
+      gathered_bytes_ = 0;
+      gathered_.clear();
+      tell_batcher();
+      return;
+    case raft::ProposeOutcome::kOverloaded:
+      refuse_gathered(ProposeResult::Kind::kOverloaded);
+      return;
+    case raft::ProposeOutcome::kTransferring:
+      return;  // they wait for its end, here or with the next leader
+    case raft::ProposeOutcome::kNotLeader:
+    case raft::ProposeOutcome::kFailed:
+      refuse_gathered(ProposeResult::Kind::kNotProposed);
+      return;
+  }
+}
+
+raft::ProposeOutcome Replica::append(std::span<Gathered> writes) {
   const Micros taken = host_.now();
   if (stamping_term_ != core_.term()) {
     revisions_.start_from(newest_revision_, newest_ceiling_);
@@ -73,7 +124,7 @@ void Replica::propose_gathered() {
     unapplied_.clear();
   }
   std::vector<std::shared_ptr<const std::string>> payloads;
-  payloads.reserve(gathered_.size());
+  payloads.reserve(writes.size());
   revisions_.start_from(host_.newest_revision(newest_revision_), 0);
   const std::uint64_t date_ms = host_.date_ms();
   const std::uint64_t lease_ms = host_.lease_time_ms(*this);
@@ -81,7 +132,7 @@ void Replica::propose_gathered() {
   RevisionClock* const shared = several && alone() ? host_.shared_revisions() : nullptr;
   if (shared != nullptr) revisions_.start_from(shared->last(), 0);
   Revision lowest = 0;
-  for (Gathered& g : gathered_) {
+  for (Gathered& g : writes) {
     StampRequest request;
     if (several) request = stamp_request_of(std::string_view(g.entry).substr(kEntryHeadBytes));
     if (several && request.modulus == 0) request.modulus = 2;
@@ -97,24 +148,12 @@ void Replica::propose_gathered() {
   const raft::Proposed proposed = core_.propose(payloads);
   if (proposed.outcome != raft::ProposeOutcome::kAccepted) {
     std::size_t i = 0;  // they are nobody else's
-    for (Gathered& g : gathered_) g.entry = *payloads[i++];
+    for (Gathered& g : writes) g.entry = *payloads[i++];
+    return proposed.outcome;
   }
-  switch (proposed.outcome) {
-    case raft::ProposeOutcome::kAccepted:
-      gathered_bytes_ = 0;
-      if (several) unapplied_.push_back({core_.last_index(), lowest});
-      remember(std::move(payloads), proposed.first, proposed.term, taken);
-      return;
-    case raft::ProposeOutcome::kOverloaded:
-      refuse_gathered(ProposeResult::Kind::kOverloaded);
-      return;
-    case raft::ProposeOutcome::kTransferring:
-      return;  // they wait for its end, here or with the next leader
-    case raft::ProposeOutcome::kNotLeader:
-    case raft::ProposeOutcome::kFailed:
-      refuse_gathered(ProposeResult::Kind::kNotProposed);
-      return;
-  }
+  if (several) unapplied_.push_back({core_.last_index(), lowest});
+  remember(writes, std::move(payloads), proposed, taken);
+  return proposed.outcome;
 }
 
 bool Replica::has_applied_all_upto(Revision revision) const {
@@ -137,8 +176,11 @@ void Replica::propose_closing_entry() {
           [](const ProposeResult&) {});
 }
 
-void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads, raft::Index first,
-                       raft::Term term, Micros taken) {
+void Replica::remember(std::span<Gathered> writes,
+                       std::vector<std::shared_ptr<const std::string>> payloads,
+                       const raft::Proposed& proposed, Micros taken) {
+  const raft::Index first = proposed.first;
+  const raft::Term term = proposed.term;
   CAIRN_INVARIANT(term == applied_term_ && !diverged(),
                   "a leader proposes only from a sound state that has its own no-op");
   // An older pending proposal at such an index has left this log, and will not be committed any
@@ -150,19 +192,27 @@ void Replica::remember(std::vector<std::shared_ptr<const std::string>> payloads,
   }
   raft::Index index = first;
   const Micros now = host_.now();
-  for (Gathered& g : gathered_) {
+  for (Gathered& g : writes) {
     pending_.push_back({index, term, std::move(payloads[index - first]), now, g.deadline,
                         std::move(g.done), g.plain});
     ++index;
   }
   batch_timings_.proposed(first, index - 1, term, taken, now);
-  gathered_.clear();
-  tell_batcher();
+}
+
+void Replica::conclude(const Pending& pending, Answer& answer, Micros now) {
+  host_.round_took(now - pending.proposed);
+  if (answer.error) answer.set_applied(split_entry(*pending.payload)->stamp.revision);
+}
+
+PhaseSpans Replica::spans_of(const Pending& pending, Micros now) const {
+  PhaseSpans spans = batch_timings_.spans_of(pending.index, pending.term, now);
+  spans.group = group_;
+  return spans;
 }
 
 void Replica::tell(const Pending& pending, ProposeResult&& result, Micros now) {
-  PhaseSpans spans = batch_timings_.spans_of(pending.index, pending.term, now);
-  spans.group = group_;
+  const PhaseSpans spans = spans_of(pending, now);
   const TraceContext::Scope shown(host_.trace(), &spans);
   pending.done(std::move(result));
 }
@@ -228,15 +278,14 @@ void Replica::resolve(Pending pending, const ApplyResult& result) {
       pending.index == result.index && pending.term == result.term && result.answer.has_value();
   if (mine) {
     const Micros now = host_.now();
-    host_.round_took(now - pending.proposed);
     ProposeResult outcome{ProposeResult::Kind::kAnswer, *result.answer, core_.leader(), {}};
     Answer& answer = outcome.answer;
-    if (answer.error) answer.set_applied(split_entry(*pending.payload)->stamp.revision);
+    conclude(pending, answer, now);
     if (is_shortfall(answer))
       return host_.hold_for_share({group_, std::move(answer),
                                    pending.payload->substr(kEntryHeadBytes), pending.deadline,
                                    std::move(pending.done)});
-    if (answer.error && conflict_in(answer))
+    if (is_blocked_by_lock(answer))
       return host_.hold_for_lock({group_, std::move(answer),
                                   pending.payload->substr(kEntryHeadBytes), pending.deadline,
                                   std::move(pending.done)});

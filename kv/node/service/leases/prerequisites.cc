@@ -35,14 +35,6 @@ Error token_refused(Revision newest) {
 
 }  // namespace
 
-std::set<LeaseId> Prerequisites::leases_of(const Command& command) {
-  std::set<LeaseId> leases;
-  for_each_key_use(command, [&leases](const KeyUse& use) {
-    if (use.lease != 0) leases.insert(use.lease);
-  });
-  return leases;
-}
-
 struct Prerequisites::Job {
   raft::GroupId group = 0;
   Command command;

@@ -16,6 +16,7 @@
 
 #include "cairn/kv/item.h"
 #include "kv/command/codec/command.h"
+#include "kv/command/codec/footprint.h"
 #include "kv/command/codec/moved.h"
 #include "kv/node/replica/member/roles.h"
 #include "kv/node/replica/routing/routes.h"
@@ -70,7 +71,6 @@ class Prerequisites {
   /// epoch, because a handover may remove its fence.
   using Fact = std::tuple<raft::GroupId, std::uint64_t, std::string, std::uint32_t>;
 
-  [[nodiscard]] static std::set<LeaseId> leases_of(const Command& command);
   void bind_next(const std::shared_ptr<Job>& job);
   /// Tells the group of the fencing token, if it is the lock's newest token. `done` gets the newest
   /// token that was seen.

@@ -35,13 +35,12 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
       std::move(done));
 }
 
-void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp,
-                          WriteWay way) {
+void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp) {
   const bool writes = needs_log_entry(txn);
   Command command = txn_command(txn);
   attach_auth_stamp(command, auth_stamp);
   const raft::GroupId group = routes_.group_of(first_key_of(command.txn));
-  if (writes) return through_log(group, std::move(command), deadline, std::move(done), way);
+  if (writes) return through_log(group, std::move(command), deadline, std::move(done));
   if (routes_.partitions() == 1)
     return read(group, std::move(command.txn), deadline,
                 [done = std::move(done)](Result<TxnResult> result) {
@@ -88,12 +87,12 @@ void Transactions::read(raft::GroupId group, TxnBody&& txn, Micros deadline,
 }
 
 void Transactions::through_log(raft::GroupId group, Command&& command, Micros deadline,
-                               Callback<Reply> done, WriteWay way) {
+                               Callback<Reply> done) {
   auto answered = [done = std::move(done)](Result<Answer>&& answer) {
     if (!answer) return done(std::move(answer).error());
     done(txn_reply(txn_result_of(*answer)));
   };
-  router_.submit(group, std::move(command), deadline, std::move(answered), way);
+  router_.submit(group, std::move(command), deadline, std::move(answered));
 }
 
 void Transactions::answer_peer(raft::GroupId group, Txn&& txn, Micros deadline,

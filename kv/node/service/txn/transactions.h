@@ -22,14 +22,12 @@ class Transactions {
       : routes_(routes), reads_(reads), closed_revisions_(closed_revisions), router_(router) {}
 
   /// Executes the transaction, and calls `done` with a TxnResult.
-  void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {},
-              WriteWay way = WriteWay::kPosted);
+  void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
   /// Runs a read-only transaction for a peer that has no readable replica of the group.
   void answer_peer(raft::GroupId group, Txn&& txn, Micros deadline, Callback<TxnResult> done);
 
  private:
-  void through_log(raft::GroupId group, Command&& command, Micros deadline, Callback<Reply> done,
-                   WriteWay way = WriteWay::kPosted);
+  void through_log(raft::GroupId group, Command&& command, Micros deadline, Callback<Reply> done);
   void read(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
   void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
 

@@ -1,10 +1,12 @@
 // Routes a write to the log. It uses two-phase commit if the write spans partitions. If the write
 // may depend on a lease or a fencing token in another partition, the steps for those come first.
-// Any other write is submitted directly. A transaction whose answer may be large first waits for
+// Any other write is submitted at once. A transaction whose answer may be large first waits for
 // the memory.
 #pragma once
 
 #include <functional>
+#include <memory>
+#include <optional>
 #include <utility>
 
 #include "kv/command/codec/command.h"
@@ -28,27 +30,21 @@ class WriteRouter {
       : routes_(routes), writes_(writes), memory_(memory), detours_(std::move(detours)) {}
 
   /// Routes the command. `group` owns the command's first key, or is its explicit target.
-  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done,
-              WriteWay way = WriteWay::kPosted) {
-    if (command.kind == CommandKind::kTxn)
-      return keep_lifetimes(group, std::move(command), deadline, std::move(done), way);
-    route(group, std::move(command), deadline, std::move(done), way);
-  }
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
+  /// Says whether the command needs no step before its log entry, and the log can take that now.
+  [[nodiscard]] bool takes_directly(raft::GroupId group, const Command& command) const;
+  /// Does what Writes::submit_directly() does, for a command that takes_directly().
+  [[nodiscard]] std::optional<Result<Answer>> submit_directly(Command&& command,
+                                                              DirectWrite& write);
 
  private:
-  /// Submits a transaction, whose adds keep their keys' lifetimes unless they are given others.
-  void keep_lifetimes(raft::GroupId group, Command&& command, Micros deadline,
-                      Callback<Answer> done, WriteWay way);
+  /// Wraps `done`, so that the transaction is sent again as it was given if that may help.
+  [[nodiscard]] Callback<Answer> resending(std::shared_ptr<Command> as_given, Micros deadline,
+                                           Callback<Answer> done);
   void reserve_answer(raft::GroupId group, Command&& command, Micros deadline,
-                      Callback<Answer> done, WriteWay way);
-  void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done,
-             WriteWay way) {
-    if (spans_partitions(command, routes_.map()))
-      return detours_.across_partitions(std::move(command), deadline, std::move(done));
-    if (level_of(command) >= kCoordinationLevel && routes_.partitions() != 1)
-      return detours_.after_prerequisites(group, std::move(command), deadline, std::move(done));
-    writes_.submit(group, std::move(command), deadline, std::move(done), way);
-  }
+                      Callback<Answer> done);
+  [[nodiscard]] bool has_prerequisites(const Command& command) const;
+  void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
 
   const Routes& routes_;
   Writes& writes_;

@@ -32,45 +32,93 @@ Refusal not_leading(NodeNumber leader) {
   return {Error(Errc::kNoLeader, "the asked node does not lead the partition"), leader};
 }
 
-void Writes::submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done,
-                    WriteWay way) {
+void Writes::submit(raft::GroupId group, Command&& command, Micros deadline,
+                    Callback<Answer> done) {
   const bool follows_keys =
       command.kind == CommandKind::kRemovePrefix ||
       (command.kind == CommandKind::kTable && concerns_all_partitions(command));
   // Do not retry a command with an epoch: it is valid only for that version of the partition map.
   if (!follows_keys || command.epoch != 0)
-    return submit_once(group, std::move(command), deadline, std::move(done), way);
+    return submit_once(group, std::move(command), deadline, std::move(done));
   map_waits_.repeat<Answer>(
       deadline,
       [=, this](Callback<Answer> ended) {
-        submit_once(group, Command(command), deadline, std::move(ended), WriteWay::kPosted);
+        submit_once(group, Command(command), deadline, std::move(ended));
       },
       std::move(done), [this] { return !refuse_changes(life_, membership_); });
 }
 
+bool Writes::takes_directly(raft::GroupId group) const {
+  const Replica* const here = replicas_.find(group);
+  return here != nullptr && driver_.is_idle_alone(*here);
+}
+
+std::optional<Result<Answer>> Writes::submit_directly(Command&& command, DirectWrite& write) {
+  Replica& leader = *replicas_.find(write.group);
+  complete(command);
+  if (const auto cost = pacer_.must_wait(leader, command)) {
+    hold(write.group, std::move(command), *cost, write.deadline, write.later());
+    return std::nullopt;
+  }
+  if (auto refused = levels_.admit(command, &leader)) return std::move(*refused);
+  if (auto refused = refusal_at_leader(write.group, command)) return refused;
+  std::optional<Answer> answer = driver_.write_directly(
+      leader, command, write.deadline, write.spans,
+      [this, &write] { return concluding(write.group, write.deadline, {}, write.later()); });
+  if (!answer) return std::nullopt;
+  pacer_.answered();
+  return std::move(*answer);
+}
+
 void Writes::submit_once(raft::GroupId group, Command&& command, Micros deadline,
-                         Callback<Answer>&& done, WriteWay way) {
+                         Callback<Answer>&& done) {
   if (runtime_.trace().sampled()) trace_step(runtime_, name_in_trace(command), group, done);
-  if (command.epoch == 0) command.epoch = routes_.epoch();
-  keep_answer(command);
+  complete(command);
+  const auto ticket = ticket_to_wait(group, command, runtime_.self());
+  if (!ticket) return pace(group, std::move(command), deadline, std::move(done));
+  turns_.await(*ticket, deadline,
+               [this, group, deadline, command = std::move(command),
+                done = std::move(done)](const Result<void>& turn) mutable {
+                 if (auto refused = turn ? refuse_changes(life_, membership_) : turn.error())
+                   return done(std::move(*refused));
+                 pace(group, std::move(command), deadline, std::move(done));
+               });
+}
+
+std::optional<CommitTurns::Ticket> Writes::ticket_to_wait(raft::GroupId group,
+                                                          const Command& command,
+                                                          NodeNumber from) const {
+  std::optional<CommitTurns::Ticket> ticket = turns_.ticket_of(command, from);
+  if (!ticket || !turns_.has_line(*ticket)) return std::nullopt;
+  const Replica* const here = replicas_.find(group);
+  return here != nullptr && here->leads() ? std::move(ticket) : std::nullopt;
+}
+
+void Writes::pace(raft::GroupId group, Command&& command, Micros deadline,
+                  Callback<Answer>&& done) {
   const Replica* const here = replicas_.find(group);
   const auto cost =
       here != nullptr && here->leads() ? pacer_.must_wait(*here, command) : std::nullopt;
-  if (!cost) return propose(group, std::move(command), deadline, std::move(done), way);
+  if (!cost) return propose(group, std::move(command), deadline, std::move(done));
+  hold(group, std::move(command), *cost, deadline, std::move(done));
+}
+
+void Writes::hold(raft::GroupId group, Command&& command, WriteCost cost, Micros deadline,
+                  Callback<Answer>&& done) {
   using Wait = WritePacer::Wait;
   const bool brief = command.session.client != 0 || is_step_of_commit(command);
   const Wait otherwise = command.blocks_thread ? Wait::kEvenIfFull : Wait::kUntilDeadline;
-  pacer_.hold(group, *cost, brief ? Wait::kBrief : otherwise, deadline,
+  pacer_.hold(group, cost, brief ? Wait::kBrief : otherwise, deadline,
               [this, group, deadline, command = std::move(command),
                done = std::move(done)](std::optional<Error> refused) mutable {
                 if (!refused) refused = refuse_changes(life_, membership_);
                 if (refused) return done(std::move(*refused));
-                propose(group, std::move(command), deadline, std::move(done), WriteWay::kPosted);
+                propose(group, std::move(command), deadline, std::move(done));
               });
 }
 
 void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
-                     Callback<Answer>&& done, WriteWay way) {
+                     Callback<Answer>&& done) {
   Replica* r = replicas_.find(group);
   if (auto refused = levels_.admit(command, r)) return done(std::move(*refused));
   if (r == nullptr || !r->leads()) {
@@ -79,8 +127,19 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
     return;
   }
   if (auto refused = refusal_at_leader(group, command)) return done(std::move(*refused));
-  auto answered = [this, group, deadline, done = std::move(done)](ProposeResult&& result) {
+  r->propose_entry(
+      encode_entry(command), deadline,
+      concluding(group, deadline, turns_.proposing(command, runtime_.self()), std::move(done)),
+      is_plain_batch(command));
+}
+
+Replica::ProposeDone Writes::concluding(raft::GroupId group, Micros deadline,
+                                        std::optional<CommitTurns::Ticket> ticket,
+                                        Callback<Answer>&& done) {
+  return [this, group, deadline, ticket = std::move(ticket),
+          done = std::move(done)](ProposeResult&& result) {
     pacer_.answered();
+    if (ticket) turns_.ended(*ticket, result);
     if (result.kind != ProposeResult::Kind::kAnswer)
       not_proposed(group, deadline, result, done);
     else if (result.command.empty())
@@ -88,9 +147,6 @@ void Writes::propose(raft::GroupId group, Command&& command, Micros deadline,
     else
       met_lock(group, deadline, std::move(result), done);
   };
-  if (way == WriteWay::kDirect && driver_.is_idle_alone(*r))
-    return driver_.write_directly(*r, command, deadline, std::move(answered));
-  r->propose_entry(encode_entry(command), deadline, std::move(answered), is_plain_batch(command));
 }
 
 std::optional<Result<Answer>> Writes::refusal_at_leader(raft::GroupId group,
@@ -104,6 +160,17 @@ std::optional<Result<Answer>> Writes::refusal_at_leader(raft::GroupId group,
 void Writes::serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline) {
   runtime_.cluster_clock().saw(write.after);
+  const auto ticket = ticket_to_wait(write.group, command, from);
+  if (!ticket) return pace_for_peer(from, id, write, command, deadline);
+  turns_.await(*ticket, deadline, [this, from, id, write, deadline](const Result<void>& turn) {
+    if (auto refused = turn ? refuse_changes(life_, membership_) : turn.error())
+      return reply(from, id, Refusal{std::move(*refused), 0});
+    pace_for_peer(from, id, write, decode_command(write.command).value(), deadline);
+  });
+}
+
+void Writes::pace_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
+                           const Command& command, Micros deadline) {
   const Replica* const here = replicas_.find(write.group);
   const auto cost =
       here != nullptr && here->leads() ? pacer_.must_wait(*here, command) : std::nullopt;
@@ -129,8 +196,10 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
     return reply(from, id, *refused ? RpcReply(**refused) : Refusal{refused->error(), 0});
   r->propose(
       write.command, deadline,
-      [this, from, id, group = write.group, arrived = runtime_.now()](ProposeResult&& result) {
+      [this, from, id, group = write.group, arrived = runtime_.now(),
+       ticket = turns_.proposing(command, from)](ProposeResult&& result) {
         pacer_.answered();
+        if (ticket) turns_.ended(*ticket, result);
         RpcReply answer{Refusal{}};
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:
@@ -156,7 +225,8 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
       });
 }
 
-void Writes::keep_answer(Command& command) const {
+void Writes::complete(Command& command) const {
+  if (command.epoch == 0) command.epoch = routes_.epoch();
   if (command.idempotency_key.empty()) return;
   command.idempotency_window_ms =
       static_cast<std::uint32_t>(runtime_.options().idempotency_window.count());

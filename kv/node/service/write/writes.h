@@ -2,11 +2,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "kv/cluster/membership.h"
 #include "kv/command/codec/command.h"
-#include "kv/node/access/caller.h"
 #include "kv/node/hosting/disk/node_storage.h"
 #include "kv/node/hosting/peers/feature_levels.h"
 #include "kv/node/hosting/peers/peer_links.h"
@@ -20,6 +20,7 @@
 #include "kv/node/replica/routing/map_waits.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/replica/rpc/rpc.h"
+#include "kv/node/service/write/commit_turns.h"
 #include "kv/node/service/write/conflict_queue.h"
 #include "kv/node/service/write/write_pacer.h"
 
@@ -27,6 +28,15 @@ namespace cairn::kv {
 
 /// Builds a not-leader reply that redirects a peer to `leader`, or to any other node if kNobody.
 [[nodiscard]] Refusal not_leading(NodeNumber leader);
+
+/// What a direct write (kv/node/service/node.h) has besides its command.
+struct DirectWrite {
+  raft::GroupId group = 0;
+  Micros deadline{0};
+  /// It is called once if the write has to wait, and returns the callback for its answer.
+  std::function<Callback<Answer>()> later;
+  PhaseSpans spans{};  // of a write that did not wait
+};
 
 class Writes {
  public:
@@ -38,7 +48,7 @@ class Writes {
   Writes(const Lifecycle& life, NodeRuntime& runtime, const Membership& membership,
          const Routes& routes, NodeStorage& storage, const ReplicaSet& replicas, PeerLinks& links,
          FeatureLevels& levels, Router& router, Forwarder& forwarder, ConflictQueue& conflicts,
-         WritePacer& pacer, MapWaits& map_waits, RaftDriver& driver)
+         CommitTurns& turns, WritePacer& pacer, MapWaits& map_waits, RaftDriver& driver)
       : life_(life),
         runtime_(runtime),
         membership_(membership),
@@ -50,6 +60,7 @@ class Writes {
         router_(router),
         forwarder_(forwarder),
         conflicts_(conflicts),
+        turns_(turns),
         pacer_(pacer),
         map_waits_(map_waits),
         driver_(driver) {}
@@ -57,8 +68,13 @@ class Writes {
   /// Submits the command to the group's log. A command without an epoch gets the current map's. A
   /// command that concerns_all_partitions() or deletes a prefix waits here while keys move. Any
   /// other command may fail because its keys have moved.
-  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done,
-              WriteWay way = WriteWay::kPosted);
+  void submit(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer> done);
+  /// Says whether a write to the group would be the next that this node logs and applies.
+  [[nodiscard]] bool takes_directly(raft::GroupId group) const;
+  /// Logs and applies a write to a group that takes_directly(), and returns its answer. Returns
+  /// nullopt if the write has to wait.
+  [[nodiscard]] std::optional<Result<Answer>> submit_directly(Command&& command,
+                                                              DirectWrite& write);
   /// Proposes a peer's write here or refuses it, and replies. It is never forwarded again.
   void serve_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                   const Command& command, Micros deadline);
@@ -67,18 +83,33 @@ class Writes {
   [[nodiscard]] std::uint64_t failed() const { return failed_ + forwarder_.failed(); }
 
  private:
-  void submit_once(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done,
-                   WriteWay way);
-  /// propose() and propose_for_peer() propose a write that the WritePacer has let through.
-  void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done,
-               WriteWay way);
+  // A posted write takes these steps in order. It may wait before the second and the third.
+  void submit_once(raft::GroupId group, Command&& command, Micros deadline,
+                   Callback<Answer>&& done);
+  void pace(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
+  void propose(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
+  // These are the last two for a peer's write.
+  void pace_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
+                     const Command& command, Micros deadline);
   void propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequest& write,
                         const Command& command, Micros deadline);
+
+  /// Queues a write for which the WritePacer has returned a cost.
+  void hold(raft::GroupId group, Command&& command, WriteCost cost, Micros deadline,
+            Callback<Answer>&& done);
+  /// Returns the command's ticket if this node leads the group, and its commits take turns now.
+  [[nodiscard]] std::optional<CommitTurns::Ticket> ticket_to_wait(raft::GroupId group,
+                                                                  const Command& command,
+                                                                  NodeNumber from) const;
+  /// Returns the callback that gives the outcome of a proposal to `done`, or retries the proposal.
+  [[nodiscard]] Replica::ProposeDone concluding(raft::GroupId group, Micros deadline,
+                                                std::optional<CommitTurns::Ticket> ticket,
+                                                Callback<Answer>&& done);
   /// Returns the conflict or the error of a write that the leader here must not propose now.
   [[nodiscard]] std::optional<Result<Answer>> refusal_at_leader(raft::GroupId group,
                                                                 const Command& command);
-  /// If the command has an idempotency key, sets how long its answer is kept for retries.
-  void keep_answer(Command& command) const;
+  /// Sets the command's epoch if it has none, and how long its idempotency key keeps the answer.
+  void complete(Command& command) const;
   void not_proposed(raft::GroupId group, Micros deadline, const ProposeResult& result,
                     const Callback<Answer>& done);
   /// Retries a command that a transaction's lock has blocked, unless its sender will retry it.
@@ -105,6 +136,7 @@ class Writes {
   Router& router_;
   Forwarder& forwarder_;
   ConflictQueue& conflicts_;
+  CommitTurns& turns_;
   WritePacer& pacer_;
   MapWaits& map_waits_;
   RaftDriver& driver_;
