@@ -124,12 +124,12 @@ void CommitTurns::ended(const Ticket& ticket, const ProposeResult& result) {
   release(ticket);  // No turn would come for its other commits.
 }
 
-/// A turn that goes on ends early unless its sender is back within three times the time of its
-/// commit.
+/// A turn that goes on ends early unless its sender is back within a few times its commit's
+/// duration. That wastes the wait, so only a sender that was back in half the time counts as busy.
 void CommitTurns::succeeded_in_turn(const Ticket& ticket, Line& line) {
   const Micros now = runtime_.now();
-  const Micros wait = std::min(3 * (now - line.turn.proposed_at), kRerunMax / 2);
-  line.last = {ticket.sender, now, now + wait};
+  const Micros wait = std::min(5 * (now - line.turn.proposed_at), kRerunMax / 2);
+  line.last = {ticket.sender, now, now + wait / 2};
   if (!line.turn.goes_on || line.senders.size() == 1) return end_turn(ticket.name, line);
   line.turn = {.began = now, .successes = line.turn.successes + 1};
   line.until = now + patience();
