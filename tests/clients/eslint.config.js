@@ -1,9 +1,10 @@
 // typescript_test.py runs this in a folder that has a copy of the client as "client", and one of
 // http/console as "console".
 import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
 import ts from "typescript-eslint";
 
-export default ts.config(js.configs.recommended, ts.configs.strictTypeChecked, {
+export default defineConfig(js.configs.recommended, ts.configs.strictTypeChecked, {
   languageOptions: {
     parserOptions: {
       project: ["client/tsconfig.json", "console/tsconfig.json"],

@@ -28,10 +28,14 @@ const before = await held();
 // is warned, and one that comes after another does not begin.
 for (const open of openers) {
   const it = await open(client);
-  const dispose = it[Symbol.asyncDispose];
-  void it[Symbol.asyncDispose];
-  await dispose.call(it);
-  assert.throws(() => it[Symbol.asyncDispose], ClosedError);
+  {
+    await using first = it;
+    await using _ = first;
+  }
+  await assert.rejects(async () => {
+    await using _ = it;
+    assert.fail("the block began");
+  }, ClosedError);
   assert.equal(await held(), before);
 }
 assert.match(warnings.splice(0).join(), /acquires nothing/);

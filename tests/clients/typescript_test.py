@@ -23,6 +23,9 @@ README = "tools/clients/typescript/README.md"
 FOLDER = tempfile.TemporaryDirectory()
 WORK = pathlib.Path(FOLDER.name)
 APP = WORK / "app"
+# typescript-eslint needs TypeScript 6 under the name "typescript". Both packages have a tsc.
+TSC = WORK / "node_modules/@typescript/native/bin/tsc"
+TSC_6 = WORK / "node_modules/typescript/bin/tsc"
 COMMON_JS = """
 import { Client } from "cairn";
 import { tlsFetch } from "cairn/node";
@@ -76,7 +79,7 @@ class Package(unittest.TestCase):
 
     def test_TheConsole_PassesTheTypeCheckerAndEslint(self):
         shutil.copytree(HERE.parents[1] / "http/console", WORK / "console")
-        run(WORK / "node_modules/.bin/tsc", "--project", "console", cwd=WORK)
+        run(TSC, "--project", "console", cwd=WORK)
         run(WORK / "node_modules/.bin/eslint", "--max-warnings=0", "console/page", cwd=WORK)
 
     def test_Signals_WrongInput_AndConcurrentCalls(self):
@@ -96,17 +99,19 @@ class Package(unittest.TestCase):
 
     def test_CommonJs_HasTypes_WithOldAndNewResolution(self):
         (APP / "common.cts").write_text(COMMON_JS)
-        for module in ("commonjs", "node16"):
-            run(WORK / "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module",
-                module, "--types", "node", "--skipLibCheck", "common.cts", cwd=APP)
+        old = [TSC_6, "--moduleResolution", "node10", "--ignoreDeprecations", "6.0"]
+        for tsc, module in ((old, "commonjs"), ([TSC], "commonjs"), ([TSC], "node16"),
+                            ([TSC], "nodenext")):
+            run(*tsc, "--strict", "--target", "es2022", "--module", module, "--types", "node",
+                "--skipLibCheck", "common.cts", cwd=APP)
         self.assertEqual(run("node", APP / "common.cjs", url_of(self.cluster.nodes[0])), "true\n")
 
     def test_TheExamples_HaveRightTypes_AndRun(self):
         texts = examples(README, "ts", self.cluster)
         for number, text in enumerate(texts):
             (APP / f"example{number}.ts").write_text(text)
-        run(WORK / "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module",
-            "nodenext", "--types", "node", "--skipLibCheck", *APP.glob("example*.ts"), cwd=APP)
+        run(TSC, "--strict", "--target", "es2025", "--module", "nodenext", "--types", "node",
+            "--skipLibCheck", *APP.glob("example*.ts"), cwd=APP)
         printed = [run("node", APP / f"example{number}.js") for number in range(len(texts))]
         self.assertEqual(printed, ["hello\n", "10\nput config/color blue\nblue\nhost-a\n"])
 

@@ -2,7 +2,7 @@ import { Cluster, jsonOf, type Query, type Request, writeKey } from "./cluster.j
 import { BadRequestError, CairnError } from "./errors.js";
 import { Lease, Lock, WAIT_MAX_MS } from "./leases.js";
 import { Listing } from "./listing.js";
-import { checkOptions, mustBeAwaited } from "./options.js";
+import { checkOptions, mustBeAwaited, withoutNull } from "./options.js";
 import { sendTxn, Transaction } from "./transaction.js";
 import type {
   Abortable, AddLifetime, CallOptions, ClientOptions, CountResult, Data, DeleteOptions,
@@ -62,7 +62,7 @@ export class Client implements AsyncDisposable {
   async put(key: Data, value: Data, options: PutOptions = {}): Promise<PutResult> {
     checkOptions("put", options);
     const query = {
-      ttl: options.ttl ?? undefined, lease: leaseId(options.lease), keep_ttl: options.keepTtl,
+      ttl: withoutNull(options.ttl), lease: leaseId(options.lease), keep_ttl: options.keepTtl,
     };
     const answer = await this.#write(key, { method: "PUT", query, body: toBytes(value) }, options);
     const { revision, version, created = false, prev } = answer;

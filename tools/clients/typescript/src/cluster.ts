@@ -5,7 +5,7 @@ import {
 } from "./errors.js";
 import { diagnose, errorOf, parseObject } from "./failures.js";
 import { Leader } from "./leader.js";
-import { isArray } from "./options.js";
+import { isArray, withoutNull } from "./options.js";
 import { backoff, now, onAbort, Slots, TIMER_MAX_MS, timerDelay } from "./timing.js";
 import type { CallOptions, ClientOptions, Data, Fence, Fetch } from "./types.js";
 import { escape } from "./wire.js";
@@ -70,10 +70,7 @@ function headerValue(text: string, what: string): string {
 /** Returns the idempotency key for all attempts of one write. */
 export function writeKey(given?: string | null): string {
   if (given !== undefined && given !== null) return headerValue(given, "an idempotency key");
-  const words = typeof crypto === "undefined" // Node 18 has no global crypto.
-    ? [Date.now(), Math.random(), Math.random(), Math.random()]
-    : [...crypto.getRandomValues(new Uint32Array(4))];
-  return words.map((word) => word.toString(36)).join("-");
+  return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
 
 function parseEndpoint(text: string): string {
@@ -192,7 +189,7 @@ export class Cluster {
     if (![this.timeoutMs, this.attemptTimeoutMs].every((ms) => ms > 0 && ms < TIMER_MAX_MS / 2)) {
       throw new RangeError("a timeout must be above 0 and at most 12 days, in milliseconds");
     }
-    this.#token = options.token ?? undefined;
+    this.#token = withoutNull(options.token);
     this.#fetch = options.fetch ?? globalFetch;
   }
 

@@ -165,7 +165,8 @@ export class Lock extends Renewed {
       idempotencyKey: writeKey(), signal,
     };
     const waitsUntil = now() + wait * 1000;
-    return obtain(cluster, request, ttl, (grant) => lockRenewal(name, grant), async () => {
+    const renewalOf = (grant: { token: number }) => lockRenewal(name, grant);
+    return obtain(cluster, request, ttl, renewalOf, async () => {
       for (;;) {
         const asked = now();
         const waitMs = Math.max(0, Math.min(WAIT_MAX_MS, waitsUntil - asked));

@@ -83,6 +83,11 @@ export function isArray(value: unknown): boolean {
   return Array.isArray(value);
 }
 
+/** Plain JavaScript may give null for none, which the types of the options do not show. */
+export function withoutNull<T>(value: T | null): T | undefined {
+  return value ?? undefined;
+}
+
 export function checkObject(what: string, value: unknown): void {
   checkValue(what, value);
   if (typeof value !== "object" || value === null || Array.isArray(value)) {

@@ -28,8 +28,7 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
 export async function waitAmong(
   waiters: Set<() => void>, ms: number | undefined, signal: AbortSignal | undefined,
 ): Promise<boolean> {
-  let finish!: (woken: boolean) => void;
-  const finished = new Promise<boolean>((resolve) => (finish = resolve));
+  const { promise: finished, resolve: finish } = Promise.withResolvers<boolean>();
   const wake = () => { finish(true); };
   const timer = ms === undefined ? undefined : setTimeout(finish, timerDelay(ms), false);
   const unlink = onAbort(signal, () => { finish(false); });

@@ -109,7 +109,7 @@ function isNumber(value: unknown): value is number | bigint {
 }
 
 function encodeMember(name: string, value: unknown): [string, unknown] {
-  const encoded = (data: unknown) => btoa(toBinary(data as Data));
+  const encoded = (data: unknown) => toBytes(data as Data).toBase64();
   checkValue(name, value);
   if (name === "lease") return [name, leaseId(value as LeaseOrId | undefined)];
   if (name === "by" && typeof value === "number" && !Number.isSafeInteger(value)) {
@@ -155,11 +155,11 @@ export function toJson(value: unknown, name = ""): string {
 }
 
 export function keyOf(wire: WireItem): string {
-  return wire.key ?? toKey(fromBinary(atob(wire.key_base64 ?? "")));
+  return wire.key ?? toKey(Uint8Array.fromBase64(wire.key_base64 ?? ""));
 }
 
 export function valueOf(wire: Pick<WireItem, "value" | "value_base64">): Uint8Array {
-  return wire.value_base64 ? fromBinary(atob(wire.value_base64)) : encode(wire.value ?? "");
+  return wire.value_base64 ? Uint8Array.fromBase64(wire.value_base64) : encode(wire.value ?? "");
 }
 
 class Valued {
