@@ -1,10 +1,11 @@
 // lint.py checks all JavaScript and TypeScript by these rules, which need no types. The client and
 // the console also pass the stricter ones of tests/clients/eslint.config.js.
 import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
 import globals from "globals";
 import ts from "typescript-eslint";
 
-export default ts.config(
+export default defineConfig(
   js.configs.recommended,
   {
     // Tests run in Node, and send some of their functions to a browser.
@@ -14,5 +15,10 @@ export default ts.config(
     rules: { "no-unused-vars": ["error", { varsIgnorePattern: "^_$" }] },
   },
   { files: ["**/*.{ts,mts,cts}"], extends: [ts.configs.recommended] },
+  {
+    // These are the two halves of one script, which has a `model` of its own.
+    files: ["kv/sim/report/*.js"],
+    languageOptions: { sourceType: "script", globals: { model: "off" } },
+  },
   { files: ["**/*.test.cjs"], languageOptions: { globals: globals.jest } },
 );

@@ -1,4 +1,7 @@
 // --- what the reader does ---------------------------------------------------------------------------
+// The build appends this file to page.js.
+/* global LEFT, RIGHT, back, build, byId, draw, drawing, firstAt, group:writable, groups, model,
+   overview, run, safe, shown, time, tips, view:writable, width */
 let due = false;
 function show(from, to) {
   const span = Math.min(Math.max(to - from, 200), run.end);

@@ -1,4 +1,5 @@
 "use strict";
+/* exported back, build, draw */
 const run = JSON.parse(document.getElementById("run").textContent);
 const byId = (id) => document.getElementById(id);
 const SVG = "http://www.w3.org/2000/svg";
@@ -13,7 +14,7 @@ const KINDS = [
   ["read index reply", "#0d93a8", "reads", 3], ["timeout now", "#e0661a", "votes", 10],
   ["message", "#75808c", "appends", 2]];
 const TERMS = ["#2f6fd0", "#1c9a70", "#b8477f", "#8a6a1f", "#5a57c9", "#17889b", "#b4552d"];
-const FOLLOWER = 0, PRE = 1, CANDIDATE = 2, LEADER = 3;
+const PRE = 1, CANDIDATE = 2, LEADER = 3;
 const ROLES = ["follower", "pre-candidate", "candidate", "leader", "learner"];
 const termColour = (term) => term === 0 ? "#b9c3cd" : TERMS[term % TERMS.length];
 const shown = { votes: true, appends: true, acks: true, beats: true, reads: true, calls: true, faults: true };
