@@ -5,9 +5,12 @@ const { once } = require('node:events');
 const { createServer } = require('node:http');
 const { json } = require('node:stream/consumers');
 const api = require('@opentelemetry/api');
+const { AsyncLocalStorageContextManager } = require('@opentelemetry/context-async-hooks');
+const { W3CTraceContextPropagator } = require('@opentelemetry/core');
 const { OTLPTraceExporter } = require('@opentelemetry/exporter-trace-otlp-http');
-const { proto } = require('@opentelemetry/otlp-transformer/build/src/generated/root').opentelemetry;
-const { NodeTracerProvider, SimpleSpanProcessor } = require('@opentelemetry/sdk-trace-node');
+const { SimpleSpanProcessor, TracerProvider } = require('@opentelemetry/sdk-trace');
+// This is the last release of @opentelemetry/otlp-transformer with the schema of traces.
+const { proto } = require('otlp-schema/build/src/generated/root').opentelemetry;
 
 const [collector, ...nodes] = process.argv.slice(2);
 const Schema = proto.collector.trace.v1.ExportTraceServiceRequest;
@@ -73,8 +76,10 @@ async function main() {
   }
   await once(server.listen(new URL(collector).port, '127.0.0.1'), 'listening');
   const exporter = new OTLPTraceExporter({ url: collector });
-  const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
-  provider.register();
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] });
+  api.context.setGlobalContextManager(new AsyncLocalStorageContextManager());
+  api.propagation.setGlobalPropagator(new W3CTraceContextPropagator());
+  api.trace.setGlobalTracerProvider(provider);
   const traceId = await api.trace.getTracer('shop').startActiveSpan('checkout', checkout);
   await provider.shutdown();
 

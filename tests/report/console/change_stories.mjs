@@ -8,8 +8,7 @@ import {
 
 /** Holds back the page's nth write. `reached` gives its route, with which it can be sent on. */
 async function holdWrite(page, nth) {
-  let reach;
-  const reached = new Promise(resolve => { reach = resolve; });
+  const { promise: reached, resolve: reach } = Promise.withResolvers();
   await page.route(/v1\/(txn|kv\?)/, route =>
     route.request().method() !== "GET" && --nth === 0 ? reach(route) : route.continue());
   return { reached };
