@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 
 # Cap'n Proto's package looks for libatomic with the C compiler, so C is enabled beside C++.
 project(cairn VERSION 0.10.0 LANGUAGES C CXX

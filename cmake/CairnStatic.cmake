@@ -2,7 +2,7 @@
 # the folder static/. These need no shared library, and tools/release packs them.
 
 add_library(static_support OBJECT EXCLUDE_FROM_ALL tools/lib/process/static_support.cc)
-target_compile_features(static_support PRIVATE cxx_std_20)
+target_compile_features(static_support PRIVATE cxx_std_23)
 add_custom_target(static_programs)
 
 foreach(program kvd kvctl kvbench)

@@ -12,6 +12,8 @@ jobs:
     steps:
       - run: apt-get update && apt-get upgrade -y && apt-get install -y ca-certificates gh
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: bash -c '. tools/dev/compilers.sh && install_compilers'
       - run: tools/release --publish "$GITHUB_REF_NAME" dist
       - run: gh release create "$GITHUB_REF_NAME" dist/* --draft --notes "See CHANGELOG.md."
         env:

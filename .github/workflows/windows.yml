@@ -14,6 +14,7 @@ jobs:
         shell: bash
     steps:
       - uses: actions/checkout@v4
+      - run: pip install 'cmake>=4.4'
       - name: Build and install
         run: |
           cmake -B build/msvc -DCMAKE_BUILD_TYPE=Release \

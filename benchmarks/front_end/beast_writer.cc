@@ -1,10 +1,15 @@
 // Takes the place of Cairn's writer of responses in the program kvd_beast_writer. It writes only
 // the fields that a get has, and keeps them on the stack, which is the best case for Beast.
 #include <array>
-#include <boost/beast/core/buffers_range.hpp>
-#include <boost/beast/http/fields.hpp>
 #include <charconv>
 #include <memory_resource>
+
+// Beast 1.81 uses std::aligned_storage, which C++23 deprecates.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+#include <boost/beast/core/buffers_range.hpp>
+#include <boost/beast/http/fields.hpp>
+#pragma GCC diagnostic pop
 
 #include "http/wire/response.h"
 

@@ -3,7 +3,10 @@
 
 FROM debian:12 AS build
 WORKDIR /src
-COPY tools/dev/packages.sh tools/dev/packages.sh
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY tools/dev/compilers.sh tools/dev/packages.sh tools/dev/
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates
+RUN bash -c '. tools/dev/compilers.sh && install_compilers'
 RUN bash -c '. tools/dev/packages.sh && install_packages "${build_packages[@]}" "${optional_packages[@]}" "${etcd_packages[@]}"'
 COPY . .
 RUN cmake --preset release -DCAIRN_TESTS=OFF

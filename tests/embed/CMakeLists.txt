@@ -47,7 +47,7 @@ embed_project(add_subdirectory -DCAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR} LABELS f
 
 # This project compiles the library again, for once unoptimised.
 # It takes clang where there is one, which needs half of gcc's time for that.
-find_program(CAIRN_FETCH_COMPILER NAMES clang++ ${CMAKE_CXX_COMPILER})
+find_program(CAIRN_FETCH_COMPILER NAMES clang++-22 ${CMAKE_CXX_COMPILER})
 set(repository ${PROJECT_BINARY_DIR}/embed/cairn.git)
 cairn_add_test(embed_publish ${CMAKE_CURRENT_SOURCE_DIR}/publish.sh ${PROJECT_SOURCE_DIR} ${repository}
                LABELS full PROPERTIES FIXTURES_SETUP published)

@@ -4,6 +4,7 @@ root."""
 import http.client
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -101,6 +102,11 @@ class Installed(unittest.TestCase):
             "bash", "-c", ". /usr/share/bash-completion/completions/kvctl; "
             "COMP_WORDS=(kvctl backu); COMP_CWORD=1; _kvctl; echo ${COMPREPLY[@]}")
         self.assertEqual(completed.strip(), "backup")
+
+    def test_Programs_NeedNoCompilersLibraries(self) -> None:
+        loaded = self.root.run("env", "LD_TRACE_LOADED_OBJECTS=1", "/usr/bin/kvd")
+        paths = re.findall(r"libstdc\+\+\S* => (\S+)", loaded)
+        self.assertEqual([path.startswith(("/usr/bin/../lib/", "/lib/")) for path in paths], [True])
 
     def test_Purged_DataStay(self) -> None:
         """The last one, since it takes the programs away."""

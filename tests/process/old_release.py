@@ -36,9 +36,11 @@ def build(commit, directory):
     os.makedirs(source, exist_ok=True)
     # The files get the commit's time, so a second run compiles nothing.
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
-    # Without optimisation it builds several times faster, and it is fast enough.
+    # Without optimisation it builds several times faster, and it is fast enough. Debian 12's
+    # Cap'n Proto lets no newer compiler build these releases.
     subprocess.run(["cmake", "-S", source, "-B", tree, "-G", "Ninja", "-DCAIRN_TESTS=OFF",
-                    "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0"], check=True)
+                    "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0",
+                    "-DCMAKE_CXX_COMPILER=g++-12"], check=True)
     jobs = str(len(os.sched_getaffinity(0)))
     subprocess.run(["cmake", "--build", tree, "--target", "kvd", "-j", jobs], check=True)
     return os.path.join(tree, "bin", "kvd")

@@ -24,7 +24,7 @@ from cluster import PATIENCE, Cluster  # noqa: E402
 def test():
     chromium = browser.find_chromium()
     if not shutil.which("npm"):
-        raise browser.Skipped("there is no npm here (Debian: package npm)")
+        raise browser.Skipped("there is no npm here (it comes with Node.js 26)")
     with tempfile.TemporaryDirectory() as folder:
         shutil.copytree(HERE / "console", folder, dirs_exist_ok=True)
         subprocess.run(["npm", "ci", "--ignore-scripts", "--prefer-offline", "--no-audit",

@@ -19,7 +19,7 @@ ADDED = "  virtual void SuspendCompactions() = 0;\n  virtual void ResumeCompacti
 class FedorasLevelDb(unittest.TestCase):
     def test_NoClassIsLeftAbstract(self):
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        compiler = [COMPILER, "-std=c++20", f"-I{folder}", f"-I{ROOT}", f"-I{ROOT}/kv/include",
+        compiler = [COMPILER, "-std=c++23", f"-I{folder}", f"-I{ROOT}", f"-I{ROOT}/kv/include",
                     *(f"-I{path}" for path in INCLUDES if path), "-xc++"]
         listed = subprocess.run([*compiler, "-M", "-"], input="#include <leveldb/db.h>\n",
                                 capture_output=True, text=True, check=True).stdout

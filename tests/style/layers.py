@@ -72,8 +72,8 @@ PUBLIC_NEVER = ("capnp", "kj/", "leveldb", "xxhash", "boost/json", "boost/beast"
 PUBLIC_ASIO = ("kv/include/cairn/kv/async.h", "kv/include/cairn/kv/initiate.h",
                "kv/include/cairn/kv/pending_call.h")
 
-# clang 14 or gcc 12 does not have them, or not whole.
-NOWHERE = ("format", "expected", "source_location", "bits/stdc++.h", "cassert", "assert.h")
+# The first is not portable, and no check of ours may depend on NDEBUG.
+NOWHERE = ("bits/stdc++.h", "cassert", "assert.h")
 
 _INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', re.M)
 

@@ -32,12 +32,12 @@ class Toolchain(unittest.TestCase):
             file.write_text(f"#!/bin/sh\n{script}\n")
             file.chmod(0o755)
 
-    def apt(self, default_boost, installed_boost=None, others=(), cmake="3.28.3-1"):
+    def apt(self, default_boost, installed_boost=None, others=(), gcc="16.1.0", cmake="4.4.1-1"):
         listed = f"echo 'ii  libboost{installed_boost}-dev'" if installed_boost else "false"
         self.programs(
             apt_get=f'[ "$2" = update ] || {INSTALL}',
             apt_cache=f"""case "$*" in
-                "policy g++") echo "  Candidate: 4:13.2.0-7";;
+                "policy g++") echo "  Candidate: 4:{gcc}-7";;
                 "policy cmake") echo "  Candidate: {cmake}";;
                 "policy libboost-dev") echo "  Candidate: {default_boost}.0.1";;
                 pkgnames*) printf 'libboost%s-dev\\n' {default_boost} {" ".join(others)};; esac""",
@@ -88,9 +88,15 @@ class Toolchain(unittest.TestCase):
         self.apt("1.74")
         self.assertIn("Boost is 1.74, and Cairn needs 1.81", self.refusal())
         self.apt("1.83", cmake="3.22.1-1ubuntu1")
-        self.assertIn("cmake is 3.22.1, and Cairn needs 3.25", self.refusal())
+        self.assertIn("cmake is 3.22.1, and Cairn needs 4.4", self.refusal())
         self.programs(id="echo 1000")
         self.assertIn("not root", self.refusal())
+
+    def test_apt_brings_the_libraries_for_a_compiler_and_cmake_from_elsewhere(self):
+        self.apt("1.83", gcc="12.2.0", cmake="3.25.1-1")
+        self.assertIn("g++ is 12.2.0, and Cairn needs 16", self.refusal())
+        self.programs(**{"c++": "echo 16.2.0", "cmake": f"echo cmake version 4.4.4; {CMAKE}"})
+        self.assertIn(" libleveldb-dev ", self.installed())
 
     def test_conda_serves_where_apt_cannot(self):
         self.apt("1.74", installed_boost="1.74")

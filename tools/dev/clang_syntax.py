@@ -14,7 +14,7 @@ import sys
 import tempfile
 
 from shared_headers import Includes, choose
-from sources import shared_flags, sources_of
+from sources import CLANG, shared_flags, sources_of
 
 WARNINGS = ["-Wall", "-Wextra", "-Wshadow", "-Wthread-safety", "-Wno-missing-field-initializers",
             "-Werror"]
@@ -35,7 +35,7 @@ def files_of(root: pathlib.Path, build: pathlib.Path, with_tests: bool) -> Files
 def search_path(files: Files) -> list[pathlib.Path]:
     """Where clang looks for the headers of any of the files."""
     ours = sorted({flag for flags in files.values() for flag in flags if flag.startswith("-I")})
-    told = subprocess.run(["clang++", *ours, "-E", "-v", "-x", "c++", "-"], input="", text=True,
+    told = subprocess.run([CLANG, *ours, "-E", "-v", "-x", "c++", "-"], input="", text=True,
                           capture_output=True, check=True).stderr
     listed = told.split("<...> search starts here:\n")[1].split("End of search list")[0]
     return [pathlib.Path(line.strip()).resolve() for line in listed.splitlines()]
@@ -52,7 +52,7 @@ def covered_headers(includes: Includes, files: Files, chosen: dict[str, str]) ->
 
 
 def clang(file: str, *arguments: str) -> bool:
-    done = subprocess.run(["clang++", *WARNINGS, *arguments], input=f'#include "{file}"\n',
+    done = subprocess.run([CLANG, *WARNINGS, *arguments], input=f'#include "{file}"\n',
                           capture_output=True, text=True, check=False)
     if done.returncode != 0:
         print(f"--- {file}\n{done.stderr}", flush=True)

@@ -25,11 +25,11 @@ import tempfile
 from collections.abc import Callable, Iterable
 
 from join_tests import isolated_text
-from sources import Source, changed_files, headers_of, new_files, shared_flags, sources_of
+from sources import (CLANG, CLANG_TIDY, Source, changed_files, headers_of, new_files, shared_flags,
+                     sources_of)
 
 # The compiler finds reserved names for free, where clang-tidy's check takes a fifth of its time.
-# Templates that nobody instantiates, nearly all of them foreign, need not be parsed.
-TIDY_FLAGS = ["-Wreserved-identifier", "-Wthread-safety", "-fdelayed-template-parsing"]
+TIDY_FLAGS = ["-Wreserved-identifier", "-Wthread-safety"]
 # The build does not compile these: they are for other systems, or belong to projects of their own.
 UNBUILT = re.compile(r"(tools/(examples|lab/assignments|dev)|tests/embed|\w+/port)/.*\.cc"
                      r"|.*_missing\.cc|tests/docs/manual_example\.h")
@@ -63,7 +63,7 @@ def is_code(name: str) -> bool:
 
 
 def llvm_headers() -> str:
-    tidy = pathlib.Path(shutil.which("clang-tidy") or "").resolve()
+    tidy = pathlib.Path(shutil.which(CLANG_TIDY) or "").resolve()
     return f"-isystem{tidy.parent.parent}/include"
 
 
@@ -85,13 +85,13 @@ class Shortcuts:
 
     def commands(self, sources: list[Source]) -> list[list[str]]:
         """Returns the commands that make them."""
-        commands = [["clang++", "-std=c++17", "-shared", "-fPIC", llvm_headers(),
+        commands = [[CLANG, "-std=c++23", "-shared", "-fPIC", llvm_headers(),
                      str(pathlib.Path(__file__).with_name("tidy_scope.cc")), "-o", self._plugin]]
         for header in sorted({source.precompiled for source in sources if source.precompiled}):
             self._precompiled[header] = f"{self._scratch}/{len(commands)}.pch"
             flags = shared_flags([source.flags for source in sources
                                   if source.precompiled == header])
-            commands.append(["clang++", *flags, "-fpch-instantiate-templates", "-x", "c++-header",
+            commands.append([CLANG, *flags, "-fpch-instantiate-templates", "-x", "c++-header",
                              str(header), "-o", self._precompiled[header]])
         return commands
 
@@ -118,7 +118,7 @@ def tidy_together(sources: list[Source], headers: str, shortcuts: Shortcuts) -> 
         joined.flush()
         place = re.compile(re.escape(joined.name) + r":(\d+)")
         folders = sorted({f"-iquote{source.path.parent}" for source in sources})
-        return run(["clang-tidy", "--quiet", "--warnings-as-errors=*", "--config-file=.clang-tidy",
+        return run([CLANG_TIDY, "--quiet", "--warnings-as-errors=*", "--config-file=.clang-tidy",
                     *shortcuts.tidy_options(), f"--header-filter=/({headers})$", joined.name, "--",
                     *sources[0].flags, *shortcuts.compiler_flags(sources[0]), *folders,
                     *TIDY_FLAGS],
@@ -232,7 +232,7 @@ def known_sources(build: str, new: Iterable[str]) -> list[Source]:
     unbuilt = set(map(pathlib.Path, filter(UNBUILT.fullmatch, new))) - {one.path for one in built}
     unbuilt = {path for path in unbuilt if not WINDOWS_ONLY.fullmatch(str(path))}
     folders = [root, *root.glob("*/include"), *root.glob("kv/*/include")]
-    flags = ["-std=c++20", llvm_headers(), *(f"-I{folder}" for folder in folders)]
+    flags = ["-std=c++23", llvm_headers(), *(f"-I{folder}" for folder in folders)]
     return built + [Source(path, flags, group=path, precompiled=None) for path in sorted(unbuilt)]
 
 

@@ -2,6 +2,8 @@
 # The stages of tools/test --full that build Cairn with other toolchains. Each has a copy of the
 # sources of its own under build/, and goes the way that a newcomer goes.
 
+. tools/dev/compilers.sh
+
 # copy_sources DIRECTORY: files keep their times, so a second run compiles only what has changed.
 copy_sources() {
   mkdir -p "$1" &&
@@ -44,27 +46,30 @@ newest_clang() {
   conda_packages "$prefix" clangxx lld cmake ninja pkg-config libboost-devel leveldb capnproto \
     snappy xxhash openssl tomlplusplus || return
   export PATH=$prefix/bin:$PATH CMAKE_PREFIX_PATH=$prefix LDFLAGS=-fuse-ld=lld
-  clang++ --version && cmake --preset clang -DCAIRN_TESTS=OFF -DCMAKE_CXX_FLAGS_DEBUG=-O0 &&
+  clang++ --version && cmake --preset clang -DCAIRN_TESTS=OFF -DCMAKE_CXX_FLAGS_DEBUG=-O0 \
+    -DCMAKE_C_COMPILER=clang -DCMAKE_CXX_COMPILER=clang++ &&
     cmake --build build/clang -j "$(nproc)" -- -k 0 &&
     build/clang/bin/kvsim --seeds 1..5 --profile small &&
     build/clang/bin/kvbench --cluster 3 --workload mixed --keys 100 --clients 4 --duration 2s \
       --check linearizable --verify --slo linearizable,verified
 }
 
-# The quickstart in a minimal Debian 13, where it has to install everything.
+# The quickstart in a minimal Debian 13, where it has to install everything but gcc and CMake.
 debian_13() {
   local system=$PWD/build/debian-13
   if [ "$(id -u)" -ne 0 ] || ! unshare --mount true; then
     skip "a system of its own needs root and a mount namespace"
     return
   fi
+  have micromamba || { skip "micromamba is not on the PATH"; return; }
   if [ ! -e "$system/.complete" ]; then
     rm -rf "$system"
     unshare --mount debootstrap --variant=minbase trixie "$system" && touch "$system/.complete" || return
   fi
-  cp /etc/hosts /etc/resolv.conf "$system/etc/" && copy_sources "$system/cairn" || return
+  cp /etc/hosts /etc/resolv.conf "$system/etc/" && copy_sources "$system/cairn" &&
+    fetch_compilers "$system/opt/compilers" || return
   # shellcheck disable=SC2016
   unshare --mount sh -c 'mount -t proc proc "$1/proc" && mount --rbind /dev "$1/dev" &&
-    exec chroot "$1" env -u CAIRN_WERROR -u TMPDIR PATH=/usr/sbin:/usr/bin /cairn/tools/quickstart --exit' \
-    sh "$system"
+    exec chroot "$1" env -u CAIRN_WERROR -u TMPDIR PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -c "$2"' \
+    sh "$system" 'cd /cairn && . tools/dev/compilers.sh && install_compilers && tools/quickstart --exit'
 }

@@ -104,14 +104,19 @@ missing_for_apt() {
   done
 }
 
-# apt_is_new_enough: whether it has the compiler, CMake and Boost that Cairn needs.
+# has_new_enough PACKAGE VERSION INSTALLED: whether that version is installed, or else apt has it.
+has_new_enough() {
+  local newest
+  newest=$({ echo "$3" && apt_candidate "$1" | sed 's/^[0-9]*://; s/-.*//'; } | sort -V | tail -n 1)
+  printf '%s\n' "$2" "${newest:-0}" | sort -VC ||
+    cannot_install "this system's $1 is ${newest:-missing}, and Cairn needs $2"
+}
+
+# apt_is_new_enough: whether it can complete the compiler, CMake and Boost that Cairn needs.
 apt_is_new_enough() {
-  local wanted version
-  for wanted in g++=12 cmake=3.25; do
-    version=$(apt_candidate "${wanted%=*}" | sed 's/^[0-9]*://; s/-.*//')
-    printf '%s\n' "${wanted#*=}" "${version:-0}" | sort -VC ||
-      cannot_install "this system's ${wanted%=*} is ${version:-missing}, and Cairn needs ${wanted#*=}" || return
-  done
+  local version
+  has_new_enough g++ 16 "$("${CXX:-c++}" -dumpversion 2>/dev/null)" || return
+  has_new_enough cmake 4.4 "$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p')" || return
   version=$(choose_boost)
   is_new_boost "$version" || cannot_install "this system's Boost is ${version:-missing}, and Cairn needs 1.81"
 }
@@ -171,6 +176,15 @@ try_packages() {
 install_packages() {
   try_packages "$@" && return
   echo "error: $packages_problem" >&2
+  return 1
+}
+
+# Debian's Node.js is too old, so none is installed.
+require_node() {
+  local version
+  version=$(node --version 2>/dev/null)
+  if printf 'v26\n%s\n' "$version" | sort -VC; then return; fi
+  echo "error: this needs Node.js 26 with npm on the PATH, and found ${version:-none}" >&2
   return 1
 }
 

@@ -45,9 +45,13 @@ beside_this_build() {
 
 aarch64() {
   local libraries=$arm_root/usr/lib/aarch64-linux-gnu:$arm_root/lib/aarch64-linux-gnu program tests
-  local qemu=(qemu-aarch64-static -L /usr/aarch64-linux-gnu -E "LD_LIBRARY_PATH=$libraries")
+  local gcc=$PWD/build/arm-gcc target=aarch64-conda-linux-gnu
+  conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
+  conda_packages "$gcc" 'gxx_impl_linux-aarch64>=15' 'sysroot_linux-aarch64>=2.36' || return
+  libraries+=:$(dirname "$("$gcc/bin/$target-g++" -print-file-name=libstdc++.so.6)")
+  local qemu=(qemu-aarch64-static -L "$gcc/$target/sysroot" -E "LD_LIBRARY_PATH=$libraries")
   unpack_arm_packages && configure_for_arm aarch64 Linux -DCAIRN_TESTS=ON \
-    -DCMAKE_C_COMPILER=aarch64-linux-gnu-gcc-12 -DCMAKE_CXX_COMPILER=aarch64-linux-gnu-g++-12 \
+    -DCMAKE_C_COMPILER="$gcc/bin/$target-gcc" -DCMAKE_CXX_COMPILER="$gcc/bin/$target-g++" \
     -DCMAKE_EXE_LINKER_FLAGS="-Wl,-rpath-link,$libraries" \
     -DCMAKE_CROSSCOMPILING_EMULATOR="$(IFS=';' && echo "${qemu[*]}")" || return
   mapfile -t tests < <(comm -12 <(programs_of aarch64) \

@@ -11,6 +11,8 @@ import re
 import subprocess
 from collections.abc import Iterable
 
+from sources import CLANG
+
 _INCLUDE = re.compile(rb'^#\s*include\s*[<"]([^>"]+)[>"]', re.M)
 _DEFINE = re.compile(rb"^#\s*define.*^#\s*include", re.M | re.S)
 # Precompiling a header takes about as long as reading it this many times.
@@ -65,7 +67,7 @@ class Includes:
 
     @functools.cache
     def _files_of_foreign(self, header: str) -> list[str]:
-        listed = subprocess.run(["clang++", "-std=c++20", "-M", "-x", "c++", "-"], text=True,
+        listed = subprocess.run([CLANG, "-std=c++23", "-M", "-x", "c++", "-"], text=True,
                                 input=f"#include <{self.name_of(header)}>\n", capture_output=True,
                                 check=False).stdout
         return [word for word in listed.split() if word.startswith("/")]

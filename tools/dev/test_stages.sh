@@ -8,24 +8,23 @@ other_labels='^(process|embed|package|foreign|style|report|upgrade|full|pipeline
 # packages_of STAGE: what it needs beyond the packages of the build and of the default tier.
 packages_of() {
   local foreign=(
-    iproute2 btrfs-progs squashfs-tools wget httpie python3-requests python3-yaml nodejs
+    iproute2 btrfs-progs squashfs-tools wget httpie python3-requests python3-yaml
     default-jdk-headless golang-go liblua5.3-0 libopentracing-c-wrapper0
     python3-pip python3-setuptools python3-wheel python3-venv gunicorn
   )
-  local tidy=(clang clang-tidy libclang-14-dev llvm-14-dev)  # The headers are for tidy_scope.cc.
-  have npm || foreign+=(npm)  # A Node.js from elsewhere brings its own, which Debian's would replace.
+  local tidy=(clang-22 clang-tidy-22 libclang-22-dev llvm-22-dev)  # The headers are for tidy_scope.cc.
   case $1 in
     style) echo clang-format "${tidy[@]}" ;;
     package) echo dpkg-dev file iproute2 python3-yaml ;;
     foreign | slow-foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
     lint | lint-all)
       echo git "${tidy[@]}" flake8 mypy shellcheck
-      echo libbenchmark-dev liblmdb-dev libsqlite3-dev nodejs default-jdk-headless golang-go
-      have npm || echo npm
+      echo libbenchmark-dev liblmdb-dev libsqlite3-dev default-jdk-headless golang-go
       ;;
-    asan-quick | asan-build | fuzz) echo ninja-build clang libclang-rt-14-dev ;;
-    long | alone) echo git clang ;;
-    upgrade | newest-*) echo git ;;
+    asan-quick | asan-build | fuzz) echo ninja-build clang-22 libclang-rt-22-dev ;;
+    long | alone) echo git clang-22 ;;
+    upgrade) echo git g++-12 ;;
+    newest-*) echo git ;;
     power-cuts) echo e2fsprogs xfsprogs btrfs-progs ;;
     containers)
       echo podman podman-compose crun netavark aardvark-dns catatonit iptables iproute2
@@ -34,7 +33,7 @@ packages_of() {
     off-site) echo iproute2 e2fsprogs fscrypt ;;
     debian-13) echo git debootstrap ;;
     planted-bugs | stretched-bugs | stress-bugs | toy-request | tsan-build) echo ninja-build ;;
-    aarch64) echo ninja-build g++-12-aarch64-linux-gnu qemu-user-static ;;
+    aarch64) echo ninja-build qemu-user-static ;;
     portable) echo ninja-build strace ;;
     cross-compile) echo ninja-build ;;
     windows) echo wine wine64 ;;
@@ -52,6 +51,7 @@ provide_packages() {
   fi
   read -r -a more <<<"$(for name in "$@"; do packages_of "$name"; done | tr ' ' '\n' | sort -u | tr '\n' ' ')"
   if [ "${#more[@]}" -eq 0 ]; then return; fi
+  if [[ " $* " =~ \ (lint|lint-all|foreign|slow-foreign)\  ]]; then require_node || return; fi
   install_packages "${more[@]}" || return
   if [[ " ${more[*]} " == *" httpie "* ]]; then unpack_servers build/servers; fi
 }
@@ -165,8 +165,7 @@ run_etcd_clients() {
 etcd() { run_etcd_clients clients; }
 browser() {
   have chromium || install_packages chromium
-  have npm || install_packages npm
-  run_tests release -L report || return
+  require_node && run_tests release -L report || return
   local why
   why=$(sed -n 's/^SKIPPED: //p' build/release/Testing/Temporary/LastTest.log | head -n 1)
   if [ -n "$why" ]; then skip "$why"; fi
@@ -233,6 +232,7 @@ off_site() {
 }
 containers() {
   if [ "$(id -u)" -ne 0 ]; then skip "namespaces of its own need root"; return; fi
+  have micromamba || { skip "micromamba is not on the PATH"; return; }
   compile release cairn_manuals && tests/containers/run build/release
 }
 workflow() {

@@ -1,6 +1,6 @@
 # The lab: protocols beside each other on a simulated network. It needs a compiler and nothing else,
 # so it is a project of its own too: tools/learn builds it alone. No library of the store links it.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 get_filename_component(root ${CMAKE_CURRENT_SOURCE_DIR}/../.. ABSOLUTE)
 if(NOT PROJECT_NAME)
   project(cairn_lab LANGUAGES CXX)

@@ -138,6 +138,8 @@ void World::not_opened_anew(NodeId id, const Error& error) {
   fail("node " + std::to_string(id) + " is not reopened: " + error.message());
 }
 
+World::Member::Member() = default;
+
 World::~World() {
   observers_.clear();  // some die before the world
   for (auto& [id, member] : members_) {

@@ -256,6 +256,8 @@ class World {
   struct Life;
   class Witness;
   struct Member {
+    Member();  // It is defined where Life is complete.
+
     Options options;      // as every start begins from
     Options adjusted;     // as the last start had them
     std::string address;  // of a clone; other machines are at their options' peer address

@@ -236,7 +236,8 @@ TEST(SimCopies, SuspendedAndLeftOutOfARecovery_SetsItsDataAside_AndCanBeAdded) {
   ASSERT_TRUE(story.world.start(1));
   ASSERT_TRUE(story.says(2, "kvctl member add 2=")) << story.reasons();
   EXPECT_NE(story.note(2).find("was recovered without"), std::string::npos);
-  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}) && story.ready(seconds{30}));
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}));
+  ASSERT_TRUE(story.ready(seconds{30}));
   story.expect_all(2, 5);
 }
 
@@ -329,7 +330,8 @@ TEST(SimCopies, ListGivenToANodeThatRanAlone_IsReported_UnlessItIsOnlyOutOfDate)
   EXPECT_NE(story.world.recent_log().find("--cluster is not in effect"), std::string::npos);
 
   ASSERT_TRUE(story.world.start(2));
-  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}) && story.settled(1, 3));
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}));
+  ASSERT_TRUE(story.settled(1, 3));
   ASSERT_TRUE(story.change({.remove = {2}}) && story.settled(1, 5));
   story.world.crash(2, CrashKind::kProcess);
   ASSERT_TRUE(story.restart(1));
@@ -350,7 +352,8 @@ TEST(SimCopies, AddedNodeHasFoundedItsOwnCluster_StatusNamesThat_AndTheMemberSta
 TEST(SimCopies, LoneNodeRestartsWhileANewcomerIsMissing_GoesOnDatingItsWrites) {
   CopyStory story(14, 2, without_list);
   ASSERT_TRUE(story.world.start(1) && story.ready());
-  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}) && story.restart(1));
+  ASSERT_TRUE(story.change({.add = {{2, "127.0.0.1:9002"}}}));
+  ASSERT_TRUE(story.restart(1));
   const Revision before = story.finish(story.world.put(1, "k", "1")).value().revision;
   story.world.run_for(seconds{30});
   const Revision after = story.finish(story.world.put(1, "k", "2")).value().revision;

@@ -43,7 +43,8 @@ class EventLogTest : public testing::Test {
   Revisions read(Revision position, Revision head, raft::GroupId group = 1) {
     const EventFilter all{.group = group, .bytes_max = 1u << 30};
     Revisions revisions;
-    for (const Event& e : read_events(*log_, all, position, {head}, {1u << 30, true}).events) {
+    const auto batch = read_events(*log_, all, position, {head}, {1u << 30, true});
+    for (const Event& e : batch.events) {
       EXPECT_EQ(e.item.value, std::to_string(e.item.mod_revision));
       revisions.push_back(e.item.mod_revision);
     }

@@ -1,6 +1,6 @@
 # A program of somebody else's, against the installed library: the README's example, and all public
 # headers before and after <windows.h>. The stage windows builds it, and so does the job for MSVC.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(app LANGUAGES CXX)
 find_package(cairn CONFIG REQUIRED)
 
