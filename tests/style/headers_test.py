@@ -11,11 +11,9 @@ import sys
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-HEADERS = {path.name: path.read_text() for path in (ROOT / "kv/include/cairn/kv").glob("*.h")}
 COMPILER = sys.argv.pop(1)
 FIELD = re.compile(r"^  (?!operator|using |///)\S.*? (\w+)(?:\{0?\}| = [^;]*);", re.M)
-OPTIONS = re.compile(r"^struct (?!Braced|Named)"
-                     r"(\w*(?:Options|Request|Plan|Limits|Settings|Trouble)) \{\n(.*?)^\};",
+OPTIONS = re.compile(r"^struct (\w*(?:Options|Request|Plan|Limits|Settings|Trouble)) \{\n(.*?)^\};",
                      re.M | re.S)
 
 # A program has defined its own operators, which must win over those of Error.
@@ -42,30 +40,6 @@ OTHER_NUMBERS = ['verify_backup(0)', 'verify_directory(0u)', 'read_directory(0l,
                  'read_ordered_key<int>(0l)', 'read_ordered_key<int>("k", 0ul)',
                  'SagaAnswer::done(0ll)', 'SagaAnswer::failed(0ull)', 'Saga(store, nullptr, {})',
                  'Error(Errc::kIo, 0ll)']
-COROUTINE = """
-#include <utility>
-#include <boost/asio/use_awaitable.hpp>
-#include <cairn/kv/async.h>
-using namespace cairn::kv;
-using boost::asio::use_awaitable;
-auto made(std::string text) { return [text](Transaction&) {}; }
-boost::asio::awaitable<void> run(KeyValue& kv, std::string text, RevisionSet set) {
-  TransactFunction named = [text](Transaction&) {};
-  co_await async_transact(kv, std::move(named), use_awaitable);
-  co_await async_transact(kv, made(text), use_awaitable);
-  co_await async_transact(kv, [&text](Transaction&) {}, use_awaitable);
-  async_transact(kv, [text](Transaction&) {}, [](auto) {});
-  co_await async_put(kv, "k", "v", {.require_revision_in = set, .min_revision = 5}, use_awaitable);
-
-  co_await async_transact(kv, [text](Transaction&) {}, use_awaitable);
-  co_await async_update(kv, "k", [text](const Item*) { return text; }, use_awaitable);
-  co_await async_for_each(kv, {}, [text](const Item&) { return true; }, use_awaitable);
-  co_await async_for_each_page(kv, {}, [text](const ScanResult&) { return true; }, use_awaitable);
-}
-#if !defined(__clang__) && __GNUC__ < 13
-#error the compiler has the fault
-#endif
-"""
 
 
 def errors_of(source, options=("-w",)):
@@ -75,19 +49,7 @@ def errors_of(source, options=("-w",)):
     return re.findall(r"error: .*", compiled.stderr)
 
 
-def struct_named(name):
-    return re.search(rf"^struct {name} \{{\n.*?^\}};", "".join(HEADERS.values()), re.M | re.S)[0]
-
-
 class Headers(unittest.TestCase):
-    def test_BracedOptions_HaveAndPassOnTheFieldsOfThePlainOnes(self):
-        names = re.findall(r"^struct Braced(\w+)", HEADERS["braced_options.h"], re.M)
-        self.assertIn("WriteOptions", names)
-        for name in names:
-            plain, braced = FIELD.findall(struct_named(name)), struct_named("Braced" + name)
-            self.assertEqual(FIELD.findall(braced), plain, name)
-            self.assertEqual(re.findall(r"\.(\w+) = (?:std::string\()?\1\b", braced), plain, name)
-
     def test_OptionsThatNameOneField_GetNoWarning(self):
         folders = ("kv/include", "http/include", "kv/sim/include")
         source = ""
@@ -121,12 +83,6 @@ class Headers(unittest.TestCase):
                            "void use(KeyValue& kv) {" + ";".join(calls) + ";"
                            "kv.transact([](Transaction&) { return 7; }); }")
         self.assertEqual(["try_transact" in error for error in errors], [True] * len(calls))
-
-    def test_ALambdaThatWouldBeDestroyedTwice_IsRefusedWithAdvice(self):
-        errors = errors_of(COROUTINE)
-        if errors:
-            self.assertIn("the compiler has the fault", errors.pop(0))
-            self.assertEqual(["auto function =" in error for error in errors], [True] * 4)
 
 
 if __name__ == "__main__":

@@ -121,46 +121,6 @@ def check_tests_do_not_sleep(source):
         yield from _each(source, _SCRIPT_SLEEPS, what)
 
 
-_LAMBDA = re.compile(r"(?<![\w\])])\s*\[[^\[\]]+\]\s*(?:[({]|mutable\b)")
-_BRACED = re.compile(r"[(,]\s*(?:[\w:]+(?:<[^<>]*>)?)?\s*\{")
-_NAMED_BRACES = re.compile(r"[(,]\s*[\w:]+(?:<[^<>]*>)?\s*\{")
-# Where braces alone make what has no destructor (cairn/kv/async.h).
-_TAKES_BRACES = re.compile(
-    r"\basync_(?:put|remove(?:_prefix|_all)?|write|get|scan|for_each(?:_page)?|update|watch"
-    r"|(?:try_)?transact|next|lock|hold_lease|follow|list_leases)\("
-)
-
-
-def _expressions_of(source, word):
-    """Where the word stands, and where the expression behind it ends."""
-    for match in re.finditer(rf"\b{word}\b", source.code):
-        depth = 0
-        end = match.end()
-        while end < len(source.code):
-            c = source.code[end]
-            if c in "({":
-                depth += 1
-            elif c in ")}":
-                depth -= 1
-            if depth < 0 or (c == ";" and depth == 0):
-                break
-            end += 1
-        yield match.start(), source.code[match.end() : end]
-
-
-def check_co_await(source):
-    """gcc 12 destroys twice, inside a co_await expression, the captures of a lambda and what braces
-    make of an aggregate."""
-    if not source.is_cpp:
-        return
-    for at, expression in _expressions_of(source, "co_await"):
-        braced = _NAMED_BRACES if _TAKES_BRACES.search(expression) else _BRACED
-        for pattern, what in ((_LAMBDA, "lambda"), (braced, "braced argument")):
-            if pattern.search(expression):
-                advice = f"name the {what} before the co_await: gcc 12 would destroy it twice"
-                yield Finding(source, source.line_of(at), advice)
-
-
 def check_size(source):
     if len(source.lines) > LINES_MAX:
         what = f"{len(source.lines)} lines, {LINES_MAX} at most: two rooms?"
@@ -208,7 +168,6 @@ ALL = (
     check_dates,
     check_portability,
     check_tests_do_not_sleep,
-    check_co_await,
     check_size,
     check_function_length,
     check_words,

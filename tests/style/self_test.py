@@ -172,19 +172,6 @@ class Planted(unittest.TestCase):
         look = "time." + "sleep(0.01)  # between two looks at it\n"
         self.allowed(check, "tests/process/a.py", look)
 
-    def test_co_await_lambda_refused(self):
-        check = rules.check_co_await
-        self.refused(check, "http/a.cc", "co_await run([this] { go(); }, use_awaitable);", "lambda")
-        self.refused(check, "http/a.cc", "co_await run(\n  x, [&](int i) { go(i); });", "lambda")
-        self.refused(check, "http/a.cc", "co_await put(s, k, {}, token);", "braced")
-        self.refused(check, "http/a.cc", "co_await put(Options{.a = 1}, token);", "braced")
-        self.refused(check, "http/a.cc", "co_await async_put(s, k, Options{}, token);", "braced")
-        self.allowed(check, "http/a.cc", "co_await async_put(s, k, {.a = 1}, token);")
-        self.allowed(check, "http/a.cc", "co_await put(s, Options(), token); f(s, {});")
-        self.allowed(check, "http/a.cc", "co_await run([] { go(); }, use_awaitable);")
-        self.allowed(check, "http/a.cc", "co_await read(buffers[i], sizes[j](2));")
-        self.allowed(check, "http/a.cc", "co_await x; auto f = [this] { go(); };")
-
     def test_size(self):
         long_file = "\n".join(["int x;"] * (rules.LINES_MAX + 1)) + "\n"
         self.refused(rules.check_size, "kv/a.cc", long_file, "two rooms")

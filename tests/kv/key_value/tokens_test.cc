@@ -24,7 +24,7 @@ namespace {
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
 
-/// The strings are long, so that a sanitizer notices if gcc 12 destroys one twice.
+/// The strings are long, so that a sanitizer notices if one is destroyed twice.
 asio::awaitable<void> await_each(KeyValue& kv, const std::string& id) {
   const auto& token = asio::use_awaitable;
   Lock lock = (co_await async_lock(kv, id, {.ttl = 1min, .value = id}, token)).value();
@@ -39,12 +39,12 @@ asio::awaitable<void> await_each(KeyValue& kv, const std::string& id) {
   const Lease inspected = (co_await async_inspect_lease(kv, lease, token)).value();
   EXPECT_EQ(inspected.keys.size(), 1u);
 
-  const Txn add{.then = {TxnOp::add(id, 1)}};
-  const auto twice = [&](Transaction& t) { t.put(id, 2 * t.number(id)); };
   const auto append = [](const Item* was) { return was->value + "0"; };
   const auto all = [](const Item&) { return true; };
-  (co_await async_txn(kv, add, token)).value();
-  (co_await async_transact(kv, twice, {.idempotency_key = id}, token)).value();
+  (co_await async_txn(kv, {.then = {TxnOp::add(id, 1)}}, token)).value();
+  (co_await async_transact(
+       kv, [id](Transaction& t) { t.put(id, 2 * t.number(id)); }, {.idempotency_key = id}, token))
+      .value();
   const UpdateResult updated = (co_await async_update(kv, id, append, token)).value();
   EXPECT_EQ(updated.value, "40");
   const std::uint64_t visited = (co_await async_for_each(kv, {.prefix = id}, all, token)).value();
@@ -215,7 +215,7 @@ TEST_F(Tokens, NextOrTimer_InALoop_LosesNoEvent) {
   constexpr int kPuts = 500;
   for (KeyValue* kv : doors_) {
     Watch watch = kv->watch({.key = "k"}).value();
-    const auto writer = std::async(std::launch::async, [kv] {
+    [[maybe_unused]] const auto writer = std::async(std::launch::async, [kv] {
       for (int i = 0; i < kPuts; ++i) EXPECT_TRUE(kv->put("k", std::to_string(i)));
       EXPECT_TRUE(kv->put("k", "last"));
     });

@@ -75,8 +75,7 @@ TEST_F(StoreAsyncTest, UseFuture_AllForms_Answer) {
   EXPECT_FALSE(async_put(store(), "", "v", {}, asio::use_future).get());
 }
 
-/// Each call without options, with braces and with names: gcc 12 destroys twice what a type's name
-/// and braces make within co_await.
+/// Each call without options, with braces, with a type's name and with a variable.
 asio::awaitable<int> await_each(Store& store) {
   constexpr auto& token = asio::use_awaitable;
   const std::string id(60, 'i');  // no short string: what is freed twice is noticed
@@ -93,7 +92,7 @@ asio::awaitable<int> await_each(Store& store) {
   done += (co_await async_write(store, WriteBatch().put(id, "1"), token)).has_value();
   done += (co_await async_write(store, WriteBatch().put(id, "1"), {}, token)).has_value();
   done += (co_await async_scan(store, {}, token))->items.size() == 2;
-  done += (co_await async_scan(store, {.prefix = id}, token))->items.size() == 1;
+  done += (co_await async_scan(store, ScanOptions{.prefix = id}, token))->items.size() == 1;
   done += (co_await async_remove(store, "k", token))->deleted;
   done += !(co_await async_remove(store, "k", {.idempotency_key = id + "2"}, token))->deleted;
   done += (co_await async_remove_prefix(store, id, token))->deleted == 1;

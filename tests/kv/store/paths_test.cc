@@ -129,7 +129,7 @@ TEST_F(StorePaths, BackupToFile_StreamsIntoAPipe_AndOutlivesItsReader) {
   std::ofstream(directory("copy")) << read.get();
   EXPECT_EQ(verify_backup(directory("copy")).value().items, 1U);
 
-  const auto leaves = std::async(std::launch::async, [&] { std::ifstream{pipe}; });
+  [[maybe_unused]] const auto leaves = std::async(std::launch::async, [&] { std::ifstream{pipe}; });
   EXPECT_EQ(store().backup_to_file(pipe).error().code, Errc::kIo);
 }
 

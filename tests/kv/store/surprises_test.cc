@@ -11,7 +11,6 @@
 #include <sstream>
 #include <thread>
 
-#include "cairn/kv/braced_options.h"
 #include "cairn/kv/client.h"
 #include "cairn/kv/test_cluster.h"
 #include "tests/kv/store/threads.h"
@@ -249,12 +248,6 @@ TEST_F(SurprisesTest, NoThreadLeft_AnOpenStoreServesOnThoseItHas) {
 
 TEST(ErrorCode, InAStream_IsItsName) {
   EXPECT_EQ((std::ostringstream() << Errc::kNoLeader).str(), "no_leader");
-}
-
-TEST(BracedOptions, OfAPrefixDelete_TakeAFence) {
-  const Fence fence{"lock", 7};
-  const RemovePrefixOptions options = detail::BracedRemovePrefixOptions{.fence = fence};
-  EXPECT_EQ(options.fence.value_or(Fence()).token, 7U);
 }
 
 // --- in memory ---------------------------------------------------------------------------------

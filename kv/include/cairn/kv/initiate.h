@@ -4,11 +4,9 @@
 
 #include <boost/asio/async_result.hpp>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
-#include <type_traits>
 #include <utility>
 
 #include "cairn/kv/key_value.h"
@@ -63,46 +61,17 @@ auto initiate_with_stop(const KeyValue& kv, bool writes, Token&& token, Call cal
                                std::forward<Token>(token));
 }
 
-/// Refuses a temporary lambda that a coroutine has defined, if gcc 12 would destroy its captures
-/// twice. `Begun` is what the call returns, which for a callback or a future is not awaited.
-template <class Function, class Begun>
-void refuse_unsafe_lambda() {
-#if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
-  constexpr bool kIsAwaited = !std::is_void_v<Begun> && !requires(Begun begun) {
-    begun.wait();
-  };
-  // gcc names a coroutine's lambdas after the coroutine's frame.
-  constexpr bool kIsOfCoroutine =
-      __builtin_strstr(__PRETTY_FUNCTION__, ".Frame*)::<lambda") != nullptr;
-  static_assert(
-      std::is_trivially_destructible_v<Function> || !kIsAwaited || !kIsOfCoroutine,
-      "gcc 12 destroys this lambda's captures twice inside co_await: write `auto function "
-      "= [...](...) {...};` first, and pass `function` without std::move");
-#endif
-}
-
-/// Begins a call that takes a program's function. `begin` is given it as a `Stored`.
-template <class Stored, class Function, class Begin>
-auto with_function(Function&& function, Begin begin) {
-  refuse_unsafe_lambda<Function, std::invoke_result_t<Begin, Stored>>();
-  return begin(Stored(std::forward<Function>(function)));
-}
-
 /// Begins `(kv.*call)(options, visit, done)`.
-template <class Visited, class Call, class Visit, class Token>
-auto initiate_walk(const KeyValue& kv, Call call, ScanOptions options, Visit&& visit,
-                   Token&& token) {
-  using Stored = std::function<bool(const Visited&)>;
-  return with_function<Stored>(std::forward<Visit>(visit), [&](Stored stored) {
-    auto start = [handle = kv, call, options = std::move(options), stored = std::move(stored)](
-                     PendingCall& pending, Callback<std::uint64_t> done) mutable {
-      const std::stop_token stop = pending.stop_token();
-      (stoppable(handle, stop).*call)(std::move(options), pending.guard(std::move(stored)),
-                                      handle.cancellable(stop, Committed::kNo, std::move(done)));
-    };
-    return initiate_stoppable<std::uint64_t>(kReads, std::stop_token(), std::move(start),
-                                             std::forward<Token>(token));
-  });
+template <class Call, class Visit, class Token>
+auto initiate_walk(const KeyValue& kv, Call call, ScanOptions options, Visit visit, Token&& token) {
+  auto start = [handle = kv, call, options = std::move(options), visit = std::move(visit)](
+                   PendingCall& pending, Callback<std::uint64_t> done) mutable {
+    const std::stop_token stop = pending.stop_token();
+    (stoppable(handle, stop).*call)(std::move(options), pending.guard(std::move(visit)),
+                                    handle.cancellable(stop, Committed::kNo, std::move(done)));
+  };
+  return initiate_stoppable<std::uint64_t>(kReads, std::stop_token(), std::move(start),
+                                           std::forward<Token>(token));
 }
 
 }  // namespace cairn::kv::detail
