@@ -12,6 +12,8 @@ class MissingGrpcLoop final : public LoadLoop {
   }
   std::string run(Lane& /*lane*/) override { return open(); }
   std::size_t connections() const override { return 0; }
+  DeadEndpoints failures() const override { return {}; }
+  void remove_connected(DeadEndpoints& /*endpoints*/) const override {}
 };
 
 }  // namespace
