@@ -112,8 +112,10 @@ void SchemaWriter::add(std::string_view name, const std::string& schema, kv::Fie
   }
   const std::string encoded = '"' + std::string(name) + "_base64\"";
   properties_ += ',' + encoded + ':' + typed("string", R"(,"contentEncoding":"base64")", nullable);
-  if (required)
-    choices_ += R"(,{"oneOf":[{"required":[)" + quoted + R"(]},{"required":[)" + encoded + "]}]}";
+  const auto having = [](const std::string& member) {
+    return R"({"properties":{)" + member + R"(:{}},"required":[)" + member + "]}";
+  };
+  if (required) choices_ += R"(,{"oneOf":[)" + having(quoted) + ',' + having(encoded) + "]}";
 }
 
 std::string SchemaWriter::finish(std::string_view name) {

@@ -49,7 +49,8 @@ constexpr std::string_view kWatchEventSchema =
     R"({"type":"object","description":"A server-sent event. Its data is one line of JSON.",)"
     R"("properties":{"id":{"type":"string","description":"Send it as Last-Event-ID to resume."}},)"
     R"("required":["event","data"],"oneOf":[)"
-    R"({"properties":{"event":{"enum":["put","delete"]},"data":{"type":"object","properties":{)"
+    R"({"required":["event"],)"
+    R"("properties":{"event":{"enum":["put","delete"]},"data":{"type":"object","properties":{)"
     R"("key":{"type":"string"},"key_base64":{"type":"string","contentEncoding":"base64"},)"
     R"("value":{"type":"string"},"value_base64":{"type":"string","contentEncoding":"base64"},)"
     R"("create_revision":{"type":"integer"},"mod_revision":{"type":"integer"},)"
@@ -58,9 +59,11 @@ constexpr std::string_view kWatchEventSchema =
     R"("more":{"const":true,"description":"More events of this revision follow."},)"
     R"("prev":{"oneOf":[{"$ref":"#/components/schemas/Item"},{"type":"null"}]}},)"
     R"("required":["revision"]}}},)"
-    R"({"properties":{"event":{"const":"progress"},"data":{"type":"object","properties":{)"
+    R"({"required":["event"],)"
+    R"("properties":{"event":{"const":"progress"},"data":{"type":"object","properties":{)"
     R"("revision":{"type":"integer"},"filtered":{"type":"boolean"}},"required":["revision"]}}},)"
-    R"({"properties":{"event":{"const":"compacted"},"data":{"type":"object","properties":{)"
+    R"({"required":["event"],)"
+    R"("properties":{"event":{"const":"compacted"},"data":{"type":"object","properties":{)"
     R"("oldest_revision":{"type":["integer","null"]}},"required":["oldest_revision"]}}}]})";
 
 constexpr std::string_view kProblemSchema =
@@ -158,7 +161,7 @@ std::string parameter_text(const Parameter& parameter) {
 }
 
 bool takes_parameter(const Route& route, Parameter::Type type) {
-  return std::ranges::find(route.parameters, type, &Parameter::type) != route.parameters.end();
+  return std::ranges::contains(route.parameters, type, &Parameter::type);
 }
 
 std::set<Code> errors_of(const Route& route) {
