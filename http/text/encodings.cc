@@ -81,7 +81,7 @@ void append_percent_encoded(std::string& out, std::string_view bytes) {
 }
 
 std::optional<std::string> percent_decode(std::string_view text) {
-  if (text.find('%') == std::string_view::npos) return std::string(text);
+  if (!text.contains('%')) return std::string(text);
   return bytes_if_valid(kj::decodeBinaryUriComponent(kj_chars(text)));
 }
 

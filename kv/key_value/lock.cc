@@ -278,7 +278,7 @@ std::optional<Result<void>> run_task_once(KeyValue& kv, std::string_view name,
   };
   const Result<Lock> lock = kv.lock(name, std::move(watched));
   if (!lock) return Result<void>(lock.error());
-  const Result<void> ran = task(*lock, ends.get_token());
+  Result<void> ran = task(*lock, ends.get_token());
   if (options.stop.stop_requested()) return Result<void>(calls::cancelled(Committed::kUnknown));
   const bool is_overtaken = !lock->held() || (!ran && ran.error() == Errc::kStaleToken);
   if (is_overtaken || (!ran && calls::is_transient(ran.error()))) return std::nullopt;

@@ -323,8 +323,7 @@ int act_on_auth(const Context& context) {
     known.push_back(command.name);
     if (command.name != name) continue;
     const auto is_foreign = [&](const std::string& flag) {
-      return context.settings.given(flag) &&
-             command.arguments.find("--" + flag) == std::string::npos;
+      return context.settings.given(flag) && !command.arguments.contains("--" + flag);
     };
     if (rest.size() < command.min || rest.size() > command.max || is_foreign("ttl") ||
         is_foreign("note"))

@@ -22,10 +22,9 @@ void on_first_stop_signal(int /*signal*/) {
 std::optional<std::string> read_source_endpoints(const Settings& settings, std::string_view source,
                                                  std::vector<Endpoint>& endpoints) {
   const std::string_view list = source.substr(source.find("://") + 3);
-  if (list.find('@') != std::string_view::npos)
+  if (list.contains('@'))
     return "the source takes no user: give --source-user and --source-password-file";
-  if (list.find("//") != std::string_view::npos || parse_endpoints(list, endpoints) ||
-      endpoints.empty())
+  if (list.contains("//") || parse_endpoints(list, endpoints) || endpoints.empty())
     return "the source is etcd://HOST:PORT, with commas between several HOST:PORT";
   if (settings.given("source-cert") != settings.given("source-key"))
     return "--source-cert and --source-key go together";

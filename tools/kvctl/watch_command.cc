@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kVariableBytesMax = 100'000;  // Linux refuses a variable of 128 KiB
 
 std::optional<std::string> as_variable(const std::string& name, const std::string& bytes) {
-  if (bytes.size() <= kVariableBytesMax && bytes.find('\0') == std::string::npos) return bytes;
+  if (bytes.size() <= kVariableBytesMax && !bytes.contains('\0')) return bytes;
   say("warning: " + name + " is unset, since a variable cannot hold a zero byte or so much text");
   return std::nullopt;
 }

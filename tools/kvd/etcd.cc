@@ -11,8 +11,9 @@ namespace cairn::tools {
 
 Settings with_etcd_defaults(Settings settings) {
   if (settings.text("etcd").empty()) return settings;
-  for (auto [name, value] : {std::pair{"value-bytes-max", std::string("1536KiB")},
-                             std::pair{"watch-window", format_duration(kv::kEtcdHistoryWindow)}})
+  for (const auto& [name, value] :
+       {std::pair{"value-bytes-max", std::string("1536KiB")},
+        std::pair{"watch-window", format_duration(kv::kEtcdHistoryWindow)}})
     if (!settings.given(name)) (void)settings.replace(name, value, "default with --etcd");
   return settings;
 }

@@ -193,10 +193,9 @@ const char* missing_protection(const KvdOptions& options, const std::string& set
     return !value.empty() && options.admin_token_to.empty() ? "admin-token-to" : nullptr;
   const std::string plain = etcd_flag_form(value);
   if (is_one_of(plain, {"", "false", "f", "0", "no", "off"})) return nullptr;
-  const bool names_tls_url =
-      (setting.ends_with("-urls") || setting == "initial-cluster") &&
-      (plain.find("https://") != std::string::npos || plain.find("unixs://") != std::string::npos);
-  const bool of_peers = setting.find("peer-") != std::string::npos || setting == "initial-cluster";
+  const bool names_tls_url = (setting.ends_with("-urls") || setting == "initial-cluster") &&
+                             (plain.contains("https://") || plain.contains("unixs://"));
+  const bool of_peers = setting.contains("peer-") || setting == "initial-cluster";
   const std::string_view what =
       std::string_view(setting).substr(setting.starts_with("peer-") ? 5 : 0);
   const bool asks_for_tls = names_tls_url || is_one_of(what, {"cert-file", "key-file", "auto-tls"});

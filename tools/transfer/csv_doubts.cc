@@ -68,8 +68,8 @@ void QuotingCheck::look_at(const CsvRow& row) {
     may_be_copy_ = false;
   if (row.quoted_cells == 0) return;
   if (quote_line_ == 0) quote_line_ = row.line;
-  const bool is_one_line = std::ranges::none_of(
-      row.cells, [](const std::string& cell) { return cell.find('\n') != std::string::npos; });
+  const bool is_one_line =
+      std::ranges::none_of(row.cells, [](const std::string& cell) { return cell.contains('\n'); });
   is_csv_ = is_csv_ || !has_whole_lines(row, dialect_.separator) ||
             (is_one_line && (row.doubles_a_quote || row.quoted_cells == row.cells.size()));
 }

@@ -81,7 +81,7 @@ std::string titles_of(const CsvRow& row, const std::vector<std::size_t>& but = {
   constexpr std::size_t kTitlesBytesMax = 1000;
   std::string titles;
   for (std::size_t i = 0; i < row.width(); ++i) {
-    if (std::ranges::count(but, i) != 0) continue;
+    if (std::ranges::contains(but, i)) continue;
     if (titles.size() > kTitlesBytesMax) return titles + " and more";
     titles += (titles.empty() ? "" : ", ") + in_quotes(without_blanks(row.cells[i]));
   }
@@ -230,7 +230,7 @@ class CellWarnings {
     if (row.is_padded)
       note(row, layout_.header.is_padded ? "blanks around a cell are left out, as in the header"
                                          : "blanks around a cell are stored");
-    if (std::ranges::count(row.nulls, layout_.value) != 0)
+    if (std::ranges::contains(row.nulls, layout_.value))
       note(row, "NULL is stored as an empty value");
   }
 

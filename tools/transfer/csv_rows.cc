@@ -99,7 +99,7 @@ void CsvRows::read_cell() {
   while (takes(' ')) cell += ' ';
   if (quoting == Quoting::kCsv && takes('"')) return read_quoted(cell);
   append_until(dialect_.separator, cell);
-  if (cell.find('\\') != std::string::npos) row_.has_backslash = true;
+  if (cell.contains('\\')) row_.has_backslash = true;
   if (without_blanks(cell).size() == cell.size()) return;
   row_.is_padded = true;
   if (trims_) cell = std::string(without_blanks(cell));

@@ -24,7 +24,7 @@ std::string_view behind_blanks(std::string_view text) {
 }
 
 bool has_text(std::string_view text, std::string_view part) {
-  return text.find(part) != std::string_view::npos;
+  return text.contains(part);
 }
 
 ByteAt bytes_of(std::string_view text) {
@@ -146,7 +146,7 @@ class EnvReader {
   }
 
   void check_encoding(std::string_view text) const {
-    if (text.find('\0') != std::string_view::npos)
+    if (text.contains('\0'))
       fail("it has a zero byte, so it is not text; kvctl put --file stores a file as one value");
     if (!http::is_utf8(text)) fail("it is not UTF-8 text; save the file as UTF-8");
   }

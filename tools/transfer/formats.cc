@@ -78,7 +78,7 @@ struct FirstObject {
   [[nodiscard]] bool is_etcd_dump() const {
     const Member header = member("header");
     return (has("header") && has("kvs")) ||
-           (header.start == '{' && header.value.find("\"raft_term\":") != std::string::npos);
+           (header.start == '{' && header.value.contains("\"raft_term\":"));
   }
   [[nodiscard]] bool is_etcd_v2_dump() const {
     return has("action") && member("node").start == '{';
@@ -253,7 +253,7 @@ SourceReport read_source(const std::string& name, const SourceOptions& options,
   if (options.read_server) return options.read_server(sink);
   const Descriptor file(name == "-" ? ::dup(STDIN_FILENO)
                                     : ::open(name.c_str(), O_RDONLY | O_CLOEXEC));
-  if (!file.is_open() && name.find("://") != std::string::npos)
+  if (!file.is_open() && name.contains("://"))
     throw BadInput("a source is a file, a folder, - for stdin, or etcd://HOST:PORT");
   struct stat status {};
   if (!file.is_open() || ::fstat(file.number(), &status) != 0)

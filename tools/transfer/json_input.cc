@@ -20,7 +20,7 @@ constexpr const char* kJsonTooLong = "a value is longer than 8 MiB, the most tha
 
 bool is_json_number(std::string_view text) {
   const auto take = [&text](std::string_view one_of) {
-    const bool found = !text.empty() && one_of.find(text[0]) != std::string_view::npos;
+    const bool found = !text.empty() && one_of.contains(text[0]);
     if (found) text.remove_prefix(1);
     return found;
   };

@@ -45,7 +45,7 @@ unsigned take_utf16_unit(std::string_view& rest, std::uint64_t line) {
 std::string take_unescaped(std::string_view& rest, std::string_view stops, std::uint64_t line) {
   constexpr std::string_view kLetters = "fnrt", kControls = "\f\n\r\t";
   std::string out;
-  while (!rest.empty() && stops.find(rest[0]) == std::string_view::npos) {
+  while (!rest.empty() && !stops.contains(rest[0])) {
     if (rest.starts_with("\\u")) {
       unsigned code = take_utf16_unit(rest, line);
       if ((code & 0xf800) == 0xd800) {

@@ -35,8 +35,7 @@ std::string RequestFailure::code() const {
 }
 
 std::string Session::send(HttpRequest request) {
-  if (options_.explain)
-    request.target += request.target.find('?') == std::string::npos ? "?explain" : "&explain";
+  if (options_.explain) request.target += !request.target.contains('?') ? "?explain" : "&explain";
   Answer answer = client_.send(request);
   const bool answered = answer.kind == Answer::Kind::kResponse;
   if (answered && options_.explain) options_.explain(answer.response);

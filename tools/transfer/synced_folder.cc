@@ -70,8 +70,7 @@ std::vector<std::string> safe_path_parts(std::string_view path) {
   for (;;) {
     const std::string_view part = path.substr(0, path.find('/'));
     if (part.empty() || part == "." || part == ".." || part.starts_with(".cairn-") ||
-        part.size() > kFileNameBytesMax || part.find('\0') != std::string_view::npos ||
-        parts.size() == kFolderDepthMax)
+        part.size() > kFileNameBytesMax || part.contains('\0') || parts.size() == kFolderDepthMax)
       return {};
     parts.emplace_back(part);
     if (part.size() == path.size()) return parts;

@@ -15,7 +15,7 @@ void CallHead::read_field(std::string_view name, std::string_view value) {
     token = value;
   } else if (name == "authorization" && token.empty()) {
     // etcd's clients send a token without a scheme.
-    token = value.find(' ') == std::string_view::npos ? value : bearer_token(value);
+    token = !value.contains(' ') ? value : bearer_token(value);
   } else if (name == "traceparent") {
     trace = kv::TraceParent::parse(value).value_or(trace);
   } else if (name == "hasleader") {

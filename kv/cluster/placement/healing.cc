@@ -28,7 +28,7 @@ constexpr const char* kNoSpareRoom = "the spare nodes have too little free space
 constexpr const char* kStillMoving = "other replicas are still moving";
 
 bool has(const Voters& voters, raft::NodeId member) {
-  return std::ranges::count(voters, member) != 0;
+  return std::ranges::contains(voters, member);
 }
 
 ClusterRecord successor_of(const ClusterRecord& now) {
@@ -264,7 +264,7 @@ class Planner {
   /// the moves have waited long enough and abandoning them loses nothing.
   void consider_stuck(const ClusterNode& node) {
     if (facts_.replace_after.count() == 0 ||
-        std::ranges::count(facts_.groups, node.id, &GroupHealth::stuck) == 0)
+        !std::ranges::contains(facts_.groups, node.id, &GroupHealth::stuck))
       return;
     ClusterRecord next = Replacement(outlook_, node, Replacement::Scope::kStuckReplicas).record();
     if (next.groups == now_.groups) return;
@@ -327,7 +327,7 @@ class Planner {
   [[nodiscard]] bool is_moving() const { return any_group_is(GroupHealth::State::kMoving); }
 
   [[nodiscard]] bool any_group_is(GroupHealth::State state) const {
-    return std::ranges::count(facts_.groups, state, &GroupHealth::state) != 0;
+    return std::ranges::contains(facts_.groups, state, &GroupHealth::state);
   }
 
   [[nodiscard]] bool votes(const ClusterNode& node) const {

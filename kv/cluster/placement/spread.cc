@@ -84,7 +84,7 @@ class Spreader {
   [[nodiscard]] std::optional<std::size_t> lightest_for(const Row& row) const {
     std::optional<std::size_t> best;
     for (std::size_t node = 0; node < held_.size(); ++node)
-      if ((!best || held_[node] < held_[*best]) && std::ranges::count(row, node) == 0 &&
+      if ((!best || held_[node] < held_[*best]) && !std::ranges::contains(row, node) &&
           in_zone_of(node, row) < zone_limit_)
         best = node;
     return best;

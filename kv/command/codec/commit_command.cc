@@ -116,7 +116,7 @@ bool has_valid_writes(const std::vector<Outcome>& outcomes) {
 }
 
 bool keeps_a_ttl(const Outcome& outcome) {
-  return std::ranges::count(outcome.writes, Operation::Kind::kPutKeepingTtl, &Operation::kind) != 0;
+  return std::ranges::contains(outcome.writes, Operation::Kind::kPutKeepingTtl, &Operation::kind);
 }
 
 template <class T>

@@ -70,7 +70,7 @@ struct PlainWriter {
   template <class T>
   void write(const T& value) {
     if constexpr (std::is_enum_v<T>)
-      append_le(out, static_cast<std::underlying_type_t<T>>(value));
+      append_le(out, std::to_underlying(value));
     else if constexpr (std::is_integral_v<T>)
       append_le(out, static_cast<std::make_unsigned_t<T>>(value));
     else

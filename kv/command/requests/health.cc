@@ -119,7 +119,7 @@ class Assessment {
   void add(Finding finding) { report_.findings.push_back(std::move(finding)); }
   void note(std::string text) { add({kNotice, Topic::kWork, std::move(text)}); }
   [[nodiscard]] bool has_answered(std::uint64_t node) const {
-    return std::ranges::count(statuses_, node, &NodeStatus::node) != 0;
+    return std::ranges::contains(statuses_, node, &NodeStatus::node);
   }
 
   // --- nodes
@@ -139,7 +139,7 @@ class Assessment {
       return std::ranges::count(voters_of(*partition), id) != 0;
     };
     return node != cluster_.nodes.end() && node->vacated && !up_.contains(id) &&
-           std::ranges::count(cluster_.metadata_nodes, id) == 0 &&
+           !std::ranges::contains(cluster_.metadata_nodes, id) &&
            std::ranges::none_of(partitions_, has_it);
   }
 
@@ -252,7 +252,7 @@ class Assessment {
             : spare_voters(std::ranges::count_if(view.replicas, is_able), voters_of(view).size());
     // A majority exists if a replica is "partly_linked": a leader reports that state only then.
     if (led == led_.end() &&
-        std::ranges::count(view.replicas, "partly_linked", &ReplicaView::state) != 0)
+        std::ranges::contains(view.replicas, "partly_linked", &ReplicaView::state))
       spare = std::max<std::int64_t>(spare, 0);
     if (spare < 0) return {view.id, State::kNoMajority, -1};
     if (led == led_.end() && (!up_.contains(view.leader) || has_answered(view.leader)))

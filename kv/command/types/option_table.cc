@@ -81,7 +81,7 @@ std::string with_option_names(std::string message) {
       message.replace(at, name->first.size(), name->second);
   }
   if (const std::size_t at = message.find(kAdd);
-      at != std::string::npos && message.find(kCall) == std::string::npos)
+      at != std::string::npos && !message.contains(kCall))
     message.insert(at, kCall);
   return message;
 }

@@ -153,7 +153,7 @@ void ItemStore::tell_sink(Group& group, ChangeView change, const MetadataTable::
   // just received that write.
   const bool stored =
       present && before.mod_revision <= group.published.revision.load(std::memory_order_relaxed) &&
-      std::ranges::count(group.late_in_batch, before.mod_revision) == 0;
+      !std::ranges::contains(group.late_in_batch, before.mod_revision);
   if (!stored || !(was_put_elsewhere(group, change) || sink_->wants_previous(group.id, change.key)))
     return sink_->changed(group.id, change);
   const std::string* const recent =
@@ -280,7 +280,7 @@ void ItemStore::tell(Group& group, ItemUpdate update, std::string_view record) {
   if (!update.transferred) {
     CAIRN_INVARIANT(group.owns(update.key), "a group changes only the keys that it owns");
     CAIRN_INVARIANT(!group.undecided.locks(update.key) ||
-                        std::ranges::count(group.late_in_batch, update.revision) != 0,
+                        std::ranges::contains(group.late_in_batch, update.revision),
                     "only a transaction's outcome changes a locked key");
     group.last_removal = record.empty() ? group.record.last_revision : group.removal_bound();
     group.last_noted_change = group.record.last_change = group.record.last_revision;

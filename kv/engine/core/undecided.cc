@@ -68,7 +68,7 @@ bool UndecidedTxns::locks(std::string_view key) const {
 
 bool UndecidedTxns::keeps_lease(LeaseId lease) const {
   return std::ranges::any_of(prepared(), [lease](const auto& one) {
-    return std::ranges::count(one.second->leases, lease) != 0;
+    return std::ranges::contains(one.second->leases, lease);
   });
 }
 

@@ -153,7 +153,7 @@ EngineResult<Answer> LeaseRules::maintain_branch(const LeaseCommand& command) {
     lease->branch = entry_.revision;
   }
   if (command.kind == Kind::kAddBranch && lease->alive() &&
-      std::ranges::count(lease->branches, command.partition) == 0) {
+      !std::ranges::contains(lease->branches, command.partition)) {
     lease->branches.push_back(command.partition);
     records_.write(key, *lease);
   } else if (command.kind == Kind::kFollowHome && !lease->ended() &&

@@ -136,7 +136,7 @@ void RemoteKeys::miss(std::string_view key) {
 }
 
 bool RemoteKeys::has_ended(const RemoteItem& of, LeaseId lease) const {
-  return std::ranges::count(gathered_.ended_leases, EndedLease{of.group, lease}) != 0;
+  return std::ranges::contains(gathered_.ended_leases, EndedLease{of.group, lease});
 }
 
 void RemoteKeys::add_write(const RemoteItem& of, Operation write) {

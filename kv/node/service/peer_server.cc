@@ -56,7 +56,9 @@ struct ReplyTo {
     (*this)(result ? RpcReply(std::move(*result)) : RpcReply(Refusal{result.error()}));
   }
   void operator()(Result<std::string> body) const {
-    (*this)(body ? RpcReply(AdminReply{std::move(*body)}) : RpcReply(Refusal{body.error()}));
+    if (!body) return (*this)(RpcReply(Refusal{body.error()}));
+    const RpcReply reply = AdminReply{std::move(*body)};
+    (*this)(reply);
   }
 };
 

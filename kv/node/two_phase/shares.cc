@@ -26,7 +26,7 @@ void add_to_share(const KeyUse& use, Prepare& share) {
   const KeyRange& range = share.reads.emplace_back(wanted_read(use)).range;
   if (use.writes) share.written.push_back(use.range != nullptr ? range : range_of_key(use.key));
   if (use.puts) share.puts.push_back({range.start, static_cast<std::uint32_t>(use.value_bytes)});
-  if (use.lease != 0 && std::ranges::count(share.leases, use.lease) == 0)
+  if (use.lease != 0 && !std::ranges::contains(share.leases, use.lease))
     share.leases.push_back(use.lease);
 }
 

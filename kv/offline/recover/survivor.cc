@@ -123,7 +123,7 @@ Result<void> Survivor::open_engine(std::uint64_t cluster, const std::string& pat
 }
 
 Result<void> Survivor::apply_log(raft::GroupId group, raft::Index applied, raft::Index last) {
-  const Error failure(Errc::kCorrupt, dir + ": the end of its log cannot be applied");
+  Error failure(Errc::kCorrupt, dir + ": the end of its log cannot be applied");
   if (!engine->create_group(group, {}, PartitionMap::kFoundingEpoch)) return failure;
   for (raft::Index next = applied + 1; next <= last;) {
     auto entries = log->read_now(group, next, last, kAppliedAtOnceBytes);

@@ -50,11 +50,11 @@ Result<void> check_restore_target(wal::FileSystem& files, const RestoreOptions& 
   const auto names = files.list(dir);
   if (!names && names.error() == boost::system::errc::no_such_file_or_directory) return {};
   if (!names) return Error(Errc::kIo, dir + ": " + names.error().message());
-  const bool is_unfinished = std::ranges::count(*names, kUnfinishedRestore) != 0;
+  const bool is_unfinished = std::ranges::contains(*names, kUnfinishedRestore);
   for (const std::string& name : *names) {
     const std::string path = dir + '/' + name;
     // A freshly made ext4 file system has a folder lost+found, which must not count as data.
-    const bool may_stay = std::ranges::count(kMadeByRestore, name) != 0
+    const bool may_stay = std::ranges::contains(kMadeByRestore, name)
                               ? is_unfinished
                               : name == "LOCK" || name == "lost+found" || name == "backups" ||
                                     name == kUnfinishedRestore || is_hidden_file_of_others(name) ||

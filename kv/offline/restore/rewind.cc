@@ -186,7 +186,7 @@ class GroupRewind {
   void register_lease_branch(LeaseId id, std::uint32_t partition) {
     LeaseRecord lease;
     if (!find(numbered_key(id), lease) || lease.is_branch() ||
-        std::ranges::count(lease.branches, partition) != 0)
+        std::ranges::contains(lease.branches, partition))
       return;
     lease.branches.push_back(partition);
     records_.put(key_in(Space::kLease, numbered_key(id)), encode_record(lease));

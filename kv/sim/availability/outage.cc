@@ -48,7 +48,7 @@ class Outage {
     world_.run_for(kOutageCallsFor);
     const auto all_answered = [&] {
       return std::ranges::all_of(waiting_at_,
-                                 [&](NodeId at) { return std::ranges::count(victims, at) != 0; });
+                                 [&](NodeId at) { return std::ranges::contains(victims, at); });
     };
     if (!world_.run_until(all_answered, std::chrono::seconds{20}))
       world_.fail("AVAILABILITY: a call at a sound node has no answer after 20 s");

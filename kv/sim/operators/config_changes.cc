@@ -55,7 +55,7 @@ void ConfigChanges::change() {
   call->then = [this, value, before = newest_answered_](const Call<ConfigState>& done) {
     if (!done.ok()) return;
     const ConfigVersion& made = (*done.answer)->versions.at(0);
-    if (made.version <= before || std::ranges::count(made.values, value) == 0)
+    if (made.version <= before || !std::ranges::contains(made.values, value))
       world_.fail("CONFIG: version " + std::to_string(made.version) + " is not that of its change");
     compare(made);
     ++answered_;

@@ -233,7 +233,7 @@ class BackupOperator {
     for (auto& [id, copy] : copies) {
       if (keeps_backups) {
         std::erase_if(copy.files, is_backup);
-        if (std::ranges::count(copy.directories, plan_.dir) == 0)
+        if (!std::ranges::contains(copy.directories, plan_.dir))
           copy.directories.push_back(plan_.dir);
         std::ranges::copy_if(world_.disk(id).image().files,
                              std::inserter(copy.files, copy.files.end()), is_backup);

@@ -291,7 +291,7 @@ class LostFiles {
     std::vector<std::string> paths;
     if (const auto names = world_.disk(id).list(dir))
       for (const std::string& name : *names)
-        if (name.find(part) != std::string::npos) paths.push_back(dir + name);
+        if (name.contains(part)) paths.push_back(dir + name);
     return paths;
   }
 

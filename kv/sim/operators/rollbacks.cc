@@ -211,8 +211,7 @@ class Rollbacks final : public Observer {
     std::set<NodeId> nodes;
     for (NodeId id = 1; id <= members_; ++id)
       for (const auto& [path, bytes] : world_.disk(id).durable_image().files)
-        if (path.starts_with(world_.options_of(id).data_dir + "/wal/") &&
-            bytes.find(key) != std::string::npos)
+        if (path.starts_with(world_.options_of(id).data_dir + "/wal/") && bytes.contains(key))
           nodes.insert(id);
     return nodes;
   }
@@ -284,7 +283,7 @@ class Rollbacks final : public Observer {
       return node_of(voter) != id && member_of(node_of(voter)) == voter;
     };
     const auto suffice = [&](const std::vector<raft::NodeId>& voters) {
-      return std::ranges::count(voters, id, node_of) == 0 ||
+      return !std::ranges::contains(voters, id, node_of) ||
              2 * std::ranges::count_if(voters, can_vote) > std::ssize(voters);
     };
     for (raft::GroupId group = 0; group < groups_.size(); ++group) {
@@ -350,7 +349,7 @@ class Rollbacks final : public Observer {
     for (const NodeId id : told_)
       if (!emptied_.contains(id) && others_have_majorities(id))
         return fail(id, "does not rejoin:" + reasons);
-    if (reasons.find("kvctl recover") == std::string::npos)
+    if (!reasons.contains("kvctl recover"))
       return fail(0, "the cluster does not heal, and names no remedy:" + reasons);
     outcome_.recovered = true;
     RefusedDirectory refused;

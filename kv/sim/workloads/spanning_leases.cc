@@ -145,7 +145,7 @@ class SpanningLeaseWorkload final : public SpanningWorkload {
     if (seen.ttl != life.ttl || seen.remaining > seen.ttl) fail(span, "tells a wrong ttl");
     expect_of_cluster(span, [id = life.id, span, keys = seen.keys](const ClusterModel& model) {
       for (const Change* const put : puts_left(model, id, span.end))
-        if (put->answered_at < span.begin && std::ranges::count(keys, put->key) == 0)
+        if (put->answered_at < span.begin && !std::ranges::contains(keys, put->key))
           return "does not list " + put->text();
       return std::string();
     });

@@ -243,7 +243,7 @@ class WatchWorkload final : public Workload {
       Node& node = world().node(id);
       if (node.event_log() == nullptr || node.record().node(id) == nullptr) continue;
       const auto replicas = node.groups();
-      if (std::ranges::count(replicas, group, &Node::GroupStatus::group) == 0)
+      if (!std::ranges::contains(replicas, group, &Node::GroupStatus::group))
         others.push_back(id);
       else if (const Revision head = node.engine()->revision(group); head > position)
         kept_from = std::min(kept_from, node.event_log()->oldest(group, head));

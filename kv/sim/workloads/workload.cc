@@ -165,7 +165,7 @@ Span Workload::open(const Actor& actor, const char* what, const KeyArea& area, K
   Span span{kFirstWorkloadCall + ++scene_.calls, what, actor.at, area.group, world().now()};
   span.commit_at_begin = scene_.ledger.owed(area.group);
   ClientEvent begin{ClientEvent::Kind::kBegin, span.begin, span.call, span.node, what};
-  if (area.prefix.find('{') != std::string::npos) {
+  if (area.prefix.contains('{')) {
     begin.key = area.prefix;
     begin.uses = {.keys = {area.prefix}, .former_owners = needs_former_owners()};
   }
@@ -183,7 +183,7 @@ void Workload::close(Actor& actor, Span& span, const std::optional<Error>& error
   span.commit_at_end = scene_.ledger.commit(span.group);
   if (!error) return tell(span, kOk);
   tell(span, error->committed == Committed::kNo ? kRefused : kUnknown, &*error);
-  if (std::ranges::count(refusals, error->code) != 0) return;
+  if (std::ranges::contains(refusals, error->code)) return;
   // These errors occur even without faults: before the feature level is reached, or at a key limit.
   const bool in_calm = error->code == Errc::kUpgradePending || error->code == Errc::kOverloaded;
   const bool allowed = is_trouble(*error) && (!plan().calm || in_calm);
@@ -205,7 +205,7 @@ void Workload::worked(const KeyArea& area) {
 }
 
 bool Workload::served() const {
-  return std::ranges::count(worked_, false) == 0;
+  return !std::ranges::contains(worked_, false);
 }
 
 // --- judging -------------------------------------------------------------------------------------

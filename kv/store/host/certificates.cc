@@ -196,7 +196,7 @@ void Certificates::say(LogLine::Level level, const Side& side, const std::string
 
 void Certificates::add_warnings(std::vector<NodeWarning>& out) const {
   const auto add = [&out](NodeWarning warning) {  // Both ports may give the same warning.
-    if (std::ranges::find(out, warning.text, &NodeWarning::text) == out.end())
+    if (!std::ranges::contains(out, warning.text, &NodeWarning::text))
       out.push_back(std::move(warning));
   };
   for (const Side& side : sides_) {

@@ -68,7 +68,7 @@ void ChangeQueue::drop_open() {
 void ChangeQueue::enqueue(const ChangeHeader& header, std::uint64_t bytes,
                           std::uint64_t oldest_ms) {
   const std::string name = change_file_name(header);
-  if (plan_.ship && std::ranges::count(closed_, name, &Closed::name) == 0)
+  if (plan_.ship && !std::ranges::contains(closed_, name, &Closed::name))
     closed_.push_back({name, next_, bytes, oldest_ms});
   next_ = {header.upto, header.upto, header.digest_upto, header.began, header.broke};
 }

@@ -402,7 +402,7 @@ void FullBackups::tidy() {
     const auto names = list_full_backups(seams.files(), context_.plan.dir, view_.cluster);
     const std::string good = full_backup_name(view_.cluster, status_.taken_ms);
     const bool keeps_pace = names && !names->regular.empty() &&
-                            (context_.holds_claim || std::ranges::count(names->extra, good) != 0);
+                            (context_.holds_claim || std::ranges::contains(names->extra, good));
     last_regular_ = keeps_pace ? names->regular.back() : "";
     return pruning_.work(seams, [&seams, job = pruning()] { return prune_backups(seams, job); });
   }

@@ -45,7 +45,7 @@ std::vector<pid_t> own_descendants(const std::vector<pid_t>& spared) {
   for (fs::directory_iterator entry("/proc", error), end; entry != end; entry.increment(error)) {
     const auto pid =
         static_cast<pid_t>(parse_number(entry->path().filename().string()).value_or(0));
-    if (pid > 0 && std::ranges::find(spared, pid) == spared.end())
+    if (pid > 0 && !std::ranges::contains(spared, pid))
       children[parent_of_living(entry->path())].push_back(pid);
   }
   std::vector<pid_t> found;

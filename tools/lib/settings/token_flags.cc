@@ -47,7 +47,7 @@ std::optional<std::string> read_token_file(const std::string& name, const std::s
   const auto text = read_file(credential_path(name), kTokenFileBytesMax, why);
   if (text) return take_token(without_comment_lines(plain_file_text(*text)), origin, token);
   // The reason names the file, and this name may be a token that was put behind the wrong flag.
-  const bool may_be_token = name.find("cairn_") != std::string::npos && name.size() > 40;
+  const bool may_be_token = name.contains("cairn_") && name.size() > 40;
   return origin + ": " + (may_be_token ? "the file cannot be read; a token goes to --token" : why);
 }
 

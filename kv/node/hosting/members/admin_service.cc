@@ -51,7 +51,7 @@ bool was_added_from(const std::vector<Member>& listed, const ClusterRecord& reco
   const ClusterNode* const node = record.node(added.id);
   return node != nullptr && node->peer == added.peer && node->learner == added.learner &&
          node->state != ClusterNode::State::kLeaving &&
-         std::ranges::count(listed, added.id, &Member::id) != 0;
+         std::ranges::contains(listed, added.id, &Member::id);
 }
 
 }  // namespace

@@ -96,7 +96,7 @@ net::Hello::Receiver PeerAdmission::view_of(NodeNumber node) const {
     const raft::Configuration& config =
         here != nullptr && here->has_state() ? here->core().config() : wanted;
     for (const auto* voters : {&config.voters, &config.voters_outgoing})
-      if (std::ranges::count(*voters, member) != 0 &&
+      if (std::ranges::contains(*voters, member) &&
           !(gossip_.is_led(group) && have_majority_without(*voters, member)))
         return kNeeded;
   }

@@ -129,7 +129,7 @@ bool LeaderGossip::is_blocked(raft::GroupId group) const {
   if (here == nullptr || !here->leads()) {
     const auto leader = links_.all().find(voices_[group].of);
     return leader != links_.all().end() &&
-           std::ranges::count(leader->second.load.blocked, group) != 0;
+           std::ranges::contains(leader->second.load.blocked, group);
   }
   const auto is_awaited = [&](raft::NodeId member) {
     return std::ranges::count(here->core().config().voters, member) == 0 &&

@@ -167,7 +167,7 @@ void LogRetention::archive_held(const KeptLog& log, raft::Index start, raft::Ind
 void LogRetention::follow_followers(const Replica& replica, const KeptLog& log) {
   auto& followers = groups_[log.group].followers;
   std::erase_if(followers, [&log](const auto& follower) {
-    return std::ranges::count(log.status.peers, follower.first, &raft::PeerStatus::id) == 0;
+    return !std::ranges::contains(log.status.peers, follower.first, &raft::PeerStatus::id);
   });
   for (const raft::PeerStatus& peer : log.status.peers) {
     const auto [at, is_new] = followers.try_emplace(peer.id);

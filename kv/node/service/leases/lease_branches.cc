@@ -72,7 +72,7 @@ void LeaseBranches::visit(std::vector<std::uint32_t> branches, std::uint32_t sin
     std::ranges::transform(branches, groups.begin(), partition_group);
     if (map.epoch() <= since) return groups;
     for (const PartitionMap::Partition& one : map.partitions())
-      if (one.epoch > since && std::ranges::count(groups, one.group) == 0)
+      if (one.epoch > since && !std::ranges::contains(groups, one.group))
         groups.push_back(one.group);
     return groups;
   };

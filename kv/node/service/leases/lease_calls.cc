@@ -32,7 +32,7 @@ Result<LeaseReport> as_result(boost::system::result<LeaseReport> read) {
 /// Says whether the transaction may add a key to the lease, or take one of `keys` from it.
 bool may_change_keys(const PreparedTxn& txn, LeaseId id, const std::vector<std::string>& keys) {
   const KeySet& written = txn.locks.written;
-  return (!written.empty() && std::ranges::count(txn.leases, id) != 0) ||
+  return (!written.empty() && std::ranges::contains(txn.leases, id)) ||
          std::ranges::any_of(keys, [&written](const auto& key) { return written.contains(key); });
 }
 

@@ -233,7 +233,7 @@ void LeaseService::inspect_here(raft::GroupId group, LeaseId id, Micros deadline
       return done(lease_of(std::move(*report)));
     if (branches_.in_use() || !home.branches.empty()) {
       std::vector<std::uint32_t> others = home.branches;
-      if (home.state == LeaseState::kElsewhere && std::ranges::count(others, home.partition) == 0)
+      if (home.state == LeaseState::kElsewhere && !std::ranges::contains(others, home.partition))
         others.push_back(home.partition);
       return branches_.gather_keys(lease_of(std::move(*report)), others, epoch, deadline, done);
     }
@@ -289,7 +289,7 @@ void LeaseService::revoke_branches(const LeaseStatus& before, std::uint32_t epoc
     LeaseStatus home = report->leases.front();
     home.state = LeaseState::kRevoked;
     for (const std::uint32_t partition : before.branches)
-      if (std::ranges::count(home.branches, partition) == 0) home.branches.push_back(partition);
+      if (!std::ranges::contains(home.branches, partition)) home.branches.push_back(partition);
     branches_.end_branches(home, epoch, deadline, [revoked, done](const Result<Revision>& ended) {
       if (!ended) return done(cut_short(ended.error()));
       Lease lease = revoked;

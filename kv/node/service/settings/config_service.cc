@@ -60,7 +60,7 @@ Result<std::vector<ConfigValue>> config_values_after(const ConfigRequest& asked,
   for (const auto& [name, value] : state.versions.front().values) by_name[name] = value;
   for (const auto& [name, value] : asked.set) by_name[name] = value;
   for (const std::string& name : asked.unset)
-    if (by_name.erase(name) == 0 && std::ranges::count(known, name, &EffectiveSetting::name) == 0)
+    if (by_name.erase(name) == 0 && !std::ranges::contains(known, name, &EffectiveSetting::name))
       return Error(Errc::kBadRequest, "a name to unset is unknown: see kvctl config get");
   for (const auto& [name, value] : by_name) values.push_back({name, value});
   return values;

@@ -116,7 +116,7 @@ void CommitTurns::ended(const Ticket& ticket, const ProposeResult& result) {
   const bool has_turn = line.senders.front() == ticket.sender;
   const Micros now = runtime_.now();
   if (has_failed) {
-    if (has_turn) line.until = ++line.turn.failures < kTurnFailuresMax ? now + patience() : now;
+    if (has_turn) line.until = ++line.turn.failures < kTurnFailuresMax ? now + turn_timeout() : now;
     return (void)join(line, ticket.sender);
   }
   if (has_turn) return succeeded_in_turn(ticket, line);
@@ -132,7 +132,7 @@ void CommitTurns::succeeded_in_turn(const Ticket& ticket, Line& line) {
   line.last = {ticket.sender, now, now + wait / 2};
   if (!line.turn.goes_on || line.senders.size() == 1) return end_turn(ticket.name, line);
   line.turn = {.began = now, .successes = line.turn.successes + 1};
-  line.until = now + patience();
+  line.until = now + turn_timeout();
   runtime_.after(wait, [this, ticket, now] {
     if (!has_line(ticket)) return;
     Line& same = lines_.at(ticket.name);
@@ -146,7 +146,7 @@ void CommitTurns::end_turn(const std::string& name, Line& line) {
   line.senders.erase(line.senders.begin());
   if (line.senders.empty()) return (void)lines_.erase(name);
   line.turn = {.began = runtime_.now()};
-  line.until = line.turn.began + patience();
+  line.until = line.turn.began + turn_timeout();
   release({name, line.senders.front()});
 }
 
@@ -160,7 +160,7 @@ void CommitTurns::begin_line(const Ticket& ticket) {
     std::erase_if(lines_, [now](const auto& line) { return line.second.has_rested(now); });
   const auto ended = lines_.find(ticket.name);
   if (ended == lines_.end() ? lines_.size() >= kLinesMax : !ended->second.has_rested(now)) return;
-  Line line{{ticket.sender}, now + patience(), {.began = now}};
+  Line line{{ticket.sender}, now + turn_timeout(), {.began = now}};
   for (const auto& [id, one] : held_)  // These were held by the line before, which has just ended.
     if (one.ticket.name == ticket.name) (void)join(line, one.ticket.sender);
   lines_[ticket.name] = std::move(line);
@@ -169,14 +169,14 @@ void CommitTurns::begin_line(const Ticket& ticket) {
 
 /// Returns false if the line is full.
 bool CommitTurns::join(Line& line, std::uint64_t sender) {
-  if (std::ranges::find(line.senders, sender) != line.senders.end()) return true;
+  if (std::ranges::contains(line.senders, sender)) return true;
   if (line.senders.size() >= kLineSendersMax) return false;
   line.senders.push_back(sender);
   return true;
 }
 
 /// An answer, a read and a commit take two round trips from a follower. This allows twice that.
-Micros CommitTurns::patience() const {
+Micros CommitTurns::turn_timeout() const {
   return kRerunMax + 4 * round_trips_.to_farthest();
 }
 

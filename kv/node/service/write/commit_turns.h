@@ -79,7 +79,7 @@ class CommitTurns {
   void end_turn(const std::string& name, Line& line);
   [[nodiscard]] static bool join(Line& line, std::uint64_t sender);
   /// Returns how long a line waits for the next commit of its first sender.
-  [[nodiscard]] Micros patience() const;
+  [[nodiscard]] Micros turn_timeout() const;
   void release(const Ticket& ticket);
   void look_soon();
 

@@ -120,8 +120,7 @@ class WindowsShellCommand final : public ShellCommand {
 }  // namespace
 
 std::optional<std::string> ShellCommand::refuse(const std::string& command) {
-  if (command.find("$1") == std::string::npos || command.find("%1") != std::string::npos)
-    return std::nullopt;
+  if (!command.contains("$1") || command.contains("%1")) return std::nullopt;
   return "on Windows the shell is cmd.exe, which has no $1: write %1 for the file";
 }
 
