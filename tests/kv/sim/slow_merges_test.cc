@@ -120,6 +120,21 @@ TEST(SlowMergesTest, OneNode_SlowsItsWriters_AndSaysSo) {
   }
 }
 
+TEST(SlowMergesTest, ApplyThatHangs_LargeWritesDoNotPileUpBehindIt) {
+  SlowMerges story(1, 1, 32u << 20);
+  story.world.hang_disk(1, seconds{1}, World::Io::kApply);
+  std::vector<CallPtr<PutResult>> puts;
+  for (int i = 0; i < 24; ++i) {
+    puts.push_back(story.world.put(1, std::to_string(i), std::string(1'000'000, 'v')));
+    story.world.run_for(milliseconds{20});
+  }
+  raft::Index unapplied = 0;
+  for (const auto& group : story.world.node(1).groups()) unapplied += group.commit - group.applied;
+  EXPECT_GE(unapplied, 8u);
+  EXPECT_LE(unapplied, 14u) << "a quarter of the memory, and those that were answered early";
+  for (const auto& put : puts) EXPECT_TRUE(story.finish(put));
+}
+
 TEST(SlowMergesTest, MergesThatHardlyMove_WritesAreRefusedAsNotCommitted_AtAnyNode) {
   for (const std::uint64_t seed : seeds(2)) {
     SlowMerges story(seed, 3, 8u << 20);

@@ -218,6 +218,8 @@ class Replica {
   [[nodiscard]] std::optional<Answer> take_answer(const ApplyResult& result, PhaseSpans& spans);
   /// Makes that proposal one like any other.
   void answer_later(raft::Index index, ProposeDone done);
+  /// Sums the proposals that are committed, and wait to be applied. It visits each of them.
+  [[nodiscard]] std::size_t committed_proposal_bytes() const;
   /// Makes this leader stamp whatever it proposes from now on with at least this revision.
   void stamp_from(Revision revision) {
     if (revision != 0) revisions_.start_from(revision - 1, 0);

@@ -156,6 +156,13 @@ raft::ProposeOutcome Replica::append(std::span<Gathered> writes) {
   return proposed.outcome;
 }
 
+std::size_t Replica::committed_proposal_bytes() const {
+  std::size_t bytes = 0;
+  for (auto one = pending_.begin(); one != pending_.end() && one->index <= core_.commit(); ++one)
+    bytes += one->payload->size();
+  return bytes;
+}
+
 bool Replica::has_applied_all_upto(Revision revision) const {
   if (!last_word() && !(serves() && alone())) return false;
   return core_.config_index() <= applied_ &&

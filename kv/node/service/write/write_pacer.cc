@@ -28,6 +28,9 @@ constexpr Micros kLeftForSlowCommitMax = std::chrono::seconds{3};
 /// Waits shorter than this cause no warning, because every burst waits a little for the log.
 constexpr Micros kNoticeableWait = std::chrono::milliseconds{250};
 constexpr const char* kLogIsSlow = "the disks or links of the log cannot take writes any faster";
+constexpr const char* kApplyIsSlow = "the leader cannot apply writes any faster";
+/// Smaller writes take little memory, however many of them wait to be applied.
+constexpr std::uint64_t kLargeWriteBytes = 64u << 10;
 /// A step of a prefix delete counts as this many records.
 constexpr std::uint64_t kRecordsOfPrefixDelete = 1000;
 /// The burst that the rate limit allows, in seconds of writing. It must be longer than a tick.
@@ -172,6 +175,10 @@ const char* WritePacer::obstacle_to(const Replica& leader, WriteCost cost, raft:
     if (leader.applied() == leader.commit()) allowance->lift_if_stale(runtime_.now());
     if (allowance->is_used_up()) return allowance->why();
   }
+  // A proposal stays in memory until it is applied, and the log can be faster than that.
+  if (cost.bytes >= kLargeWriteBytes &&
+      leader.committed_proposal_bytes() > 2 * memory_for_writes(runtime_.options()))
+    return kApplyIsSlow;
   if (LogWindow::is_negligible(cost.bytes, index - leader.commit())) return nullptr;
   const Micros now = runtime_.now();
   log_.committed(leader.group(), leader.commit(), now);

@@ -93,7 +93,7 @@ class WritePacer {
   [[nodiscard]] bool passes_as_lock(const Command& command, std::uint64_t cost);
   /// Returns one group's rate in bytes per second: the groups with a queue share `limit` equally.
   [[nodiscard]] double share_of(const WriteLimit& limit) const;
-  /// Returns why the log window or a WriteAllowance blocks this write now, or null if none does.
+  /// Returns why the log window, the apply or a WriteAllowance blocks this write now, or null.
   [[nodiscard]] const char* obstacle_to(const Replica& leader, WriteCost cost, raft::Index index);
   /// Counts a write that is about to be proposed at this index.
   void admit(const Replica& leader, WriteCost cost, raft::Index index);
