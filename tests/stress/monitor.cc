@@ -117,8 +117,11 @@ class NodeMonitor {
     };
     for (const std::string cache : {"metadata_table", "record_cache", "history_cache"})
       limit("the size of the " + cache, bytes_of(cache), memory / 4 + 2 * kMiB);
+    // Indexes may exceed their share, but the blocks must then have given way.
+    const std::uint64_t indexes = bytes_of("table_indexes");
+    limit("the size of the tables' indexes", indexes, memory / 4 * 3 + 2 * kMiB);
     limit("the size of the tables' blocks and indexes",
-          bytes_of("block_cache") + bytes_of("table_indexes"), memory / 16 * 5 + 2 * kMiB);
+          bytes_of("block_cache") + std::min(indexes, memory / 4), memory / 16 * 5 + 2 * kMiB);
     // The nodes share the heap with the writers. Each of those has a model, may restore a backup,
     // and has three snapshots that keep two write buffers each.
     const struct mallinfo2 heap = ::mallinfo2();
