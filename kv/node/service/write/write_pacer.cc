@@ -29,7 +29,7 @@ constexpr Micros kLeftForSlowCommitMax = std::chrono::seconds{3};
 constexpr Micros kNoticeableWait = std::chrono::milliseconds{250};
 constexpr const char* kLogIsSlow = "the disks or links of the log cannot take writes any faster";
 constexpr const char* kApplyIsSlow = "the leader cannot apply writes any faster";
-/// Smaller writes take little memory, however many of them wait to be applied.
+/// Only writes of this size wait for the apply, because the check visits every proposal.
 constexpr std::uint64_t kLargeWriteBytes = 64u << 10;
 /// A step of a prefix delete counts as this many records.
 constexpr std::uint64_t kRecordsOfPrefixDelete = 1000;
