@@ -161,5 +161,27 @@ TEST(DirectWrite, ReturnsItsResult_AndTakesACallbackOnlyToWaitForASync) {
   }
 }
 
+TEST(DirectWrite, ReturnsItsResult_AlsoWhileTheWriteBufferIsNearlyFull) {
+  constexpr std::uint64_t kMemory = 32U << 20, kBuffer = kMemory / 8;
+  Story story(Story::options(1, 1, [](Options& options) {
+    options.storage = Storage::kBackgroundSync;
+    options.memory_bytes = kMemory;
+  }));
+  ASSERT_TRUE(story.up());
+  int nearly_full = 0, returned = 0;
+  for (int i = 0; i < 900; ++i) {
+    bool is_nearly_full = false;
+    const auto put = [&](Node& node, const auto& later) {
+      is_nearly_full = node.engine()->metrics().buffered_bytes >= kBuffer / 4 * 3;
+      return node.put_directly(std::to_string(i), std::string(15'000, 'v'), {}, later, {});
+    };
+    const bool has_returned = returns_its_result<PutResult>(story, put);
+    nearly_full += is_nearly_full ? 1 : 0;
+    returned += is_nearly_full && has_returned ? 1 : 0;
+  }
+  // A put that begins a segment of the log waits for a sync.
+  EXPECT_GT(returned, nearly_full / 2) << "of " << nearly_full;
+}
+
 }  // namespace
 }  // namespace cairn::kv::sim

@@ -406,7 +406,8 @@ bool NodeStorage::has_room(raft::GroupId group, std::uint64_t bytes) {
 
 void NodeStorage::start_apply_stage() {
   const NodeSeams& seams = runtime_.seams();
-  const auto disk_keeps_up = [this, most = write_buffer_bytes(runtime_.options()) * 3 / 4] {
+  // A full write buffer is replaced at once, unless the flush before it has yet to end.
+  const auto disk_keeps_up = [this, most = write_buffer_bytes(runtime_.options())] {
     return engine_->database().flusher().buffered_bytes() < most && !event_log_->is_behind();
   };
   const bool has_peers = seams.transport != nullptr;
