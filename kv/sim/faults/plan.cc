@@ -330,6 +330,7 @@ class Draw {
     if (which == 3) {  // A node that starts believes what the clocks say then.
       plan_.wrong_clocks = WrongClocks::kBriefly;
       plan_.faults.clear();
+      if (plan_.levels == Levels::kMixed) plan_.levels = Levels::kNewest;  // An upgrade restarts.
     }
     take(fault_infos()[static_cast<std::size_t>(Fault::kWallJump)], Time(2'000'000));
   }
