@@ -140,10 +140,12 @@ END
 }
 
 # windows_library NAME SOURCE CMAKE-ARGUMENTS...
+# Debian's sources ask for the behaviour of a CMake older than 3.5, which CMake 4 refuses.
 windows_library() {
   cmake -S "$2" -B "build/$1" -G Ninja --toolchain "$PWD/toolchain.cmake" --install-prefix "$windows_root" \
     -DCMAKE_BUILD_TYPE=Release -DCMAKE_{C,CXX}_FLAGS_RELEASE='-O2 -DNDEBUG -w' \
-    -DCMAKE_INSTALL_LIBDIR=lib -DBUILD_SHARED_LIBS=OFF -DBUILD_TESTING=OFF "${@:3}"
+    -DCMAKE_INSTALL_LIBDIR=lib -DBUILD_SHARED_LIBS=OFF -DBUILD_TESTING=OFF \
+    -DCMAKE_POLICY_VERSION_MINIMUM=3.5 "${@:3}"
   cmake --build "build/$1" --target install
 }
 
