@@ -26,8 +26,8 @@ class BlockingWrite {
     who_.terms.blocks_thread = true;
   }
 
-  /// Calls the Node's method `Directly` if this thread can borrow the loop's turn, and otherwise
-  /// queues a call of its method `Posted`.
+  /// Calls the Node's method `Directly` if this thread can borrow the loop's turn. Otherwise it
+  /// leaves the write to the thread that has the turn, whose processor has the node in its cache.
   template <auto Directly, auto Posted, class... Arguments>
   Result<T> run(Arguments... arguments) {
     if (auto refused = store_.refuse_waiting()) return std::move(*refused);
@@ -38,11 +38,15 @@ class BlockingWrite {
       result = (host.node().*Directly)(std::move(arguments)..., later, std::move(who_));
     };
     if (!host.try_own_write(std::ref(write))) {
-      host.post_plain_write(store_.task_of(
-          answer_at_latch(), [who = std::move(who_), ... kept = std::move(arguments)](
-                                 Node& node, Callback<T> done) mutable {
-            (node.*Posted)(std::move(kept)..., std::move(done), std::move(who));
-          }));
+      auto queued = [&host, who = std::move(who_), ... kept = std::move(arguments)](
+                        Node& node, Callback<T> done) mutable {
+        if (!host.queued_write_goes_directly())
+          return (node.*Posted)(std::move(kept)..., std::move(done), std::move(who));
+        const Later<T> later = [&done] { return std::exchange(done, nullptr); };
+        if (Direct<T> answer = (node.*Directly)(std::move(kept)..., later, std::move(who)))
+          done(std::move(*answer));
+      };
+      host.post_plain_write(store_.task_of(answer_at_latch(), std::move(queued)));
     }
     if (latch_) return store_.wait_at(*latch_);
     // Without a result, an exception has ended the write, and stops the store.

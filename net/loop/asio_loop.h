@@ -7,6 +7,7 @@
 // peers. It ends as soon as the loop's own thread has work, and leaves the rest to it, in order.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <functional>
@@ -67,6 +68,8 @@ class AsioLoop final : public wal::Executor, public Clock {
   [[nodiscard]] bool try_borrow(wal::Task task);
   /// Says whether the loop has work just now. It is only a hint.
   [[nodiscard]] bool is_busy() const;
+  /// Counts the tasks that were taken from the queue together with the one that calls this.
+  [[nodiscard]] std::size_t batch_size() const;
   /// While the result lives, no turn is borrowed for what is posted after this call.
   [[nodiscard]] std::shared_ptr<void> forbid_borrowing();
 

@@ -5,24 +5,27 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <thread>
 
 namespace cairn::kv {
 
-/// Spins until the flag is set, for 100 µs at most. With few processors, spinning may keep the very
-/// thread from running that would set the flag. So this backs off: after each spin that ends
-/// without the flag, this thread's next calls return at once, about twice as many of them each
-/// time.
+/// Spins until the flag is set, for 300 µs at most. It yields, because the thread that will set the
+/// flag may be waiting for this core. A spin that runs out of time has wasted the core or lost it
+/// to another program. So this thread's next calls then return at once, about twice as many of them
+/// each time.
 inline void spin_briefly_until(const std::atomic<bool>& flag) {
-  constexpr std::chrono::microseconds kSpinMax{100};
+  constexpr std::chrono::microseconds kSpinMax{300};
   constexpr unsigned kSkippedMax = 255;
   thread_local unsigned skipped = 0, to_skip = 0;
   if (skipped++ < to_skip) return;
   const auto until = std::chrono::steady_clock::now() + kSpinMax;
-  bool is_set = false;
-  while (!is_set && std::chrono::steady_clock::now() < until)
-    is_set = flag.load(std::memory_order_relaxed);
+  bool is_in_time = true;
+  while (is_in_time && !flag.load(std::memory_order_relaxed)) {
+    std::this_thread::yield();
+    is_in_time = std::chrono::steady_clock::now() < until;
+  }
   skipped = 0;
-  to_skip = is_set ? to_skip / 4 : std::min(2 * to_skip + 1, kSkippedMax);
+  to_skip = is_in_time ? to_skip / 4 : std::min(2 * to_skip + 1, kSkippedMax);
 }
 
 }  // namespace cairn::kv

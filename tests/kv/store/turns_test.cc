@@ -269,6 +269,27 @@ TEST_P(Turns, Caller_WritesTheLogItself_OnlyIfNoSyncFollows) {
   EXPECT_EQ(HangingDisk::writes_of_this_thread == before, is_durable);
 }
 
+/// Queues tasks for blocking writes behind a busy loop, and counts those that would go directly.
+int direct_among_queued(Store& store, int writes) {
+  Host& host = StoreAccess::host(store);
+  std::atomic<int> direct{0};
+  {
+    const BlockedCallback busy(store);
+    for (int i = 0; i < writes; ++i)
+      host.post_plain_write([&] { direct += host.queued_write_goes_directly() ? 1 : 0; });
+  }
+  EXPECT_TRUE(store.sleep({}));
+  return direct;
+}
+
+TEST_P(Turns, QueuedWrites_GoDirectly_OnlyIfTheyAreFewAndNoSyncFollows) {
+  Store store = open();
+  const int expected = GetParam() == Storage::kDurable ? 0 : 2;
+  // The node's own tasks may join the batch.
+  EXPECT_TRUE(eventually(store, [&] { return direct_among_queued(store, 2) == expected; }));
+  EXPECT_EQ(direct_among_queued(store, 8), 0);
+}
+
 TEST(CallerSyncs, PlainWrites_AreSyncedByTheirCaller_WhoIsToldOfAFailure) {
   const auto disk = std::make_shared<HangingDisk>();
   Store store = StoreAccess::open({.data_dir = "/store", .caller_syncs = true}, disk).value();
