@@ -35,6 +35,9 @@ endif()
 list(TRANSFORM port PREPEND lib/port/${cairn_system}/)
 cairn_add_part(cairn_tools port ${port})
 cairn_compile_alone(lib/client/http_message.cc)  # the only one that includes Beast
+# Boost 1.81's Beast uses std::aligned_storage, which libc++ deprecates in C++23.
+set_source_files_properties(lib/client/http_message.cc PROPERTIES COMPILE_OPTIONS
+                            $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
 target_include_directories(cairn_tools SYSTEM PRIVATE ${CAIRN_TOMLPLUSPLUS_INCLUDE_DIR})
 target_link_libraries(cairn_tools PUBLIC cairn::net_tls cairn::http_text Boost::headers Boost::json
                                          Threads::Threads
