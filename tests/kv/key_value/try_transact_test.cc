@@ -4,6 +4,7 @@
 
 #include "tests/kv/key_value/contract.h"
 #include "tests/kv/key_value/forwarding_driver.h"
+#include "tests/kv/store/support.h"
 
 namespace cairn::kv {
 namespace {
@@ -67,12 +68,31 @@ TEST_P(Contract, TryTransact_ThatThrowsAbortsOrSetsAResult_WritesNothing) {
   EXPECT_EQ(at("k"), "-");
 }
 
-TEST(TryTransact, InMemoryWithoutPeers_KeepsNoIdempotencyKeys) {
-  Store store = Store::open({.idempotency_keys_max = 1, .storage = Storage::kMemory}).value();
+using TryTransact = StoreFixture;
+
+TEST_F(TryTransact, WithoutPeers_KeepsNoIdempotencyKeys) {
   const auto count = [](Transaction& t) -> Result<std::int64_t> {
     return t.add("n", 1).number("n");
   };
-  for (int n = 1; n <= 3; ++n) EXPECT_EQ(store.try_transact(count).value(), n);
+  for (const Storage storage : {Storage::kMemory, Storage::kBackgroundSync, Storage::kDurable}) {
+    open({.data_dir = storage == Storage::kMemory ? "" : directory(),
+          .idempotency_keys_max = 1,
+          .storage = storage});
+    put("n", "0");
+    for (int n = 1; n <= 3; ++n) EXPECT_EQ(store().try_transact(count).value(), n);
+  }
+}
+
+TEST_F(TryTransact, OnAMember_KeepsAnIdempotencyKeyForEachCommit) {
+  TestCluster cluster =
+      TestCluster::start(1, [](Options& options) { options.idempotency_keys_max = 1; }).value();
+  const auto write = [](Transaction& t) -> Result<void> {
+    t.put("k", "v");
+    return {};
+  };
+  ASSERT_TRUE(takes_transactions(cluster.node(1)));
+  EXPECT_EQ(outcome_of(cluster.node(1).try_transact(write)), "ok");
+  EXPECT_EQ(outcome_of(cluster.node(1).try_transact(write)), "overloaded");
 }
 
 /// Loses the answers of the first commits, and keeps a copy of each commit.
