@@ -3,7 +3,9 @@
 // Any thread may call it.
 //
 // The place at the front has the turn. Waking its thread can take longer than a transaction, so
-// until it has taken its turn, one newcomer at a time may pass it.
+// until it has taken its turn, one newcomer at a time may pass it. That must be on the thread that
+// had the turn last. A passed place sleeps for a while, which wastes the time unless the newcomer
+// keeps coming back, and only that thread has shown that it does.
 #pragma once
 
 #include <algorithm>
@@ -14,6 +16,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "wal/port/mutex.h"
@@ -32,7 +35,8 @@ class RetryTurns {
     const auto found = queues_.find(name);
     if (found == queues_.end()) return true;
     Queue& queue = found->second;
-    if (!std::exchange(queue.may_pass, false)) return false;
+    if (queue.may_pass != std::this_thread::get_id()) return false;
+    queue.may_pass.reset();
     queue.places.push_front(place.emplace());
     return true;
   }
@@ -53,7 +57,7 @@ class RetryTurns {
     if (found == queues_.end()) return true;
     Queue& queue = found->second;
     if (queue.places.front() != place) return false;
-    queue.may_pass = false;
+    queue.may_pass.reset();
     return true;
   }
 
@@ -68,7 +72,7 @@ class RetryTurns {
       *at = place;
     else  // It was evicted.
       queue.places.push_back(place);
-    queue.may_pass = false;
+    queue.may_pass.reset();
     queue.next_insists = queue.places.front() != place;
     if (!queue.next_insists) place.request_stop();
     return queue.places.front();
@@ -84,7 +88,9 @@ class RetryTurns {
     std::erase(queue.places, place);
     if (queue.places.empty()) return (void)queues_.erase(found);
     if (!had_turn) return;
-    queue.may_pass = !std::exchange(queue.next_insists, false) && queue.places.size() <= kPassedMax;
+    queue.may_pass.reset();
+    if (!std::exchange(queue.next_insists, false) && queue.places.size() <= kPassedMax)
+      queue.may_pass = std::this_thread::get_id();
     Place next = queue.places.front();
     lock.unlock();  // The next place's callback may call this object.
     next.request_stop();
@@ -96,7 +102,8 @@ class RetryTurns {
 
   struct Queue {
     std::deque<Place> places;  // never empty
-    bool may_pass = false;     // The front was signalled, and has not taken its turn.
+    /// It is set while the front was signalled, and has not taken its turn.
+    std::optional<std::thread::id> may_pass;
     bool next_insists = false;
   };
 

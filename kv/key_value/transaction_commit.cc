@@ -29,6 +29,7 @@ const std::string& Transaction::Run::home_key() const {
 }
 
 void Transaction::Run::conclude(Callback<Verdict> done) {
+  if (turn_is_offered_) return insist_on_turn(std::move(done));
   if (conflict_) return retry(std::move(done));
   // With an idempotency key, check for an earlier commit before reporting a failure that values
   // caused: a retry can fail on the very values that the first call wrote.

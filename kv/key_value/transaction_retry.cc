@@ -113,22 +113,37 @@ bool Transaction::Run::others_are_first() {
 /// `first`, which was at the front all that time, is evicted.
 void Transaction::Run::await_turn(const RetryTurns::Place& first, Callback<Verdict> done) {
   const RetryTurns::Place place = place_.value_or(RetryTurns::Place(std::nostopstate));
-  auto insist = [this, place](Callback<Verdict> go_on) {
-    await_turn(turns_->insist(queue_name_, place_.emplace(place)), std::move(go_on));
-  };
-  auto woken = [self = shared_from_this(), first, place, insist,
+  auto woken = [self = shared_from_this(), first, place,
                 done = std::move(done)](const Result<void>& waited) {
     const bool is_next = !waited && waited.error().code == Errc::kCancelled;
     if (self->options_.stop.stop_requested()) return done(self->last_word(calls::cancelled()));
     if (!waited && !is_next) return done(self->last_word(waited.error()));
-    if (!is_next) self->turns_->leave(self->queue_name_, first);
-    if (self->turns_->try_take(self->queue_name_, place) || !is_next) return done(Verdict());
-    self->after(kPassedWait, done, insist);
+    self->turn_is_offered_ = is_next;
+    if (is_next) return done(Verdict());
+    self->turns_->leave(self->queue_name_, first);
+    (void)self->turns_->try_take(self->queue_name_, place);
+    done(Verdict());
   };
   kv_.async_sleep(
       std::min(kTurnWaitMax, (last_retry_ - driver_.now()) / 2),
       kv_.cancellable<void>(options_.stop, Committed::kNo,
                             kv_.cancellable<void>(place.get_token(), Committed::kNo, woken)));
+}
+
+/// Returns false if a newcomer has the turn that was offered to this call. It must be called where
+/// the function runs, because the turn would be unused for as long as that thread takes to wake.
+bool Transaction::Run::take_offered_turn() {
+  if (turn_is_offered_ && place_) turn_is_offered_ = !turns_->try_take(queue_name_, *place_);
+  return !turn_is_offered_;
+}
+
+/// Lets newcomers go on for a while, and then waits for a turn that none of them can take.
+void Transaction::Run::insist_on_turn(Callback<Verdict> done) {
+  turn_is_offered_ = false;
+  const RetryTurns::Place place = place_.value_or(RetryTurns::Place(std::nostopstate));
+  after(kPassedWait, std::move(done), [this, place](Callback<Verdict> go_on) {
+    await_turn(turns_->insist(queue_name_, place_.emplace(place)), std::move(go_on));
+  });
 }
 
 }  // namespace cairn::kv

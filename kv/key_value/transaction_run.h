@@ -168,6 +168,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   [[nodiscard]] bool keyed() const { return !options_.idempotency_key.empty(); }
 
   void call(const TransactFunction& function) {
+    if (!take_offered_turn()) return;
     attempt_.forget_writes();
     aborted_ = false;
     result_.clear();
@@ -327,6 +328,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   void begin_pinned(Callback<Verdict> done);
   [[nodiscard]] bool others_are_first();
   void await_turn(const RetryTurns::Place& first, Callback<Verdict> done);
+  [[nodiscard]] bool take_offered_turn();
+  void insist_on_turn(Callback<Verdict> done);
 
   void finish() {
     unpin();
@@ -387,6 +390,7 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   std::string queue_name_;
   std::optional<RetryTurns::Place> place_;
   bool has_waited_ = false;           // A call waits for its turn only once.
+  bool turn_is_offered_ = false;      // The place was signalled, and has not taken its turn.
   bool has_retried_at_once_ = false;  // in that turn
 
   /// The first key or prefix that was read, or else the first key that was written.

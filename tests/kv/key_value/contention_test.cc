@@ -2,6 +2,7 @@
 // simulated, so the counts and times are the same on every machine.
 #include <algorithm>
 #include <numeric>
+#include <thread>
 #include <variant>
 
 #include "cairn/kv/sim/cluster.h"
@@ -182,6 +183,57 @@ TEST(Contention, Newcomers_PassAWakingPlace_UntilItInsists) {
   EXPECT_TRUE(second.stop_requested() && turns.try_take("k", second));
   turns.leave("k", second);
   EXPECT_TRUE(turns.try_pass("k", other) && !other) << "there is no queue";
+}
+
+TEST(Contention, OnlyTheThreadThatHadTheTurn_PassesAWakingPlace) {
+  RetryTurns turns;
+  RetryTurns::Place first, second;
+  std::optional<RetryTurns::Place> passer;
+  turns.join("k", first);
+  turns.join("k", second);
+  turns.leave("k", first);
+  std::thread([&] { EXPECT_FALSE(turns.try_pass("k", passer)); }).join();
+  EXPECT_TRUE(turns.try_pass("k", passer));
+}
+
+/// The thread of a blocking call goes on only `wake_up` after its answer.
+class SlowlyWakingDriver final : public ForwardingDriver {
+ public:
+  using ForwardingDriver::ForwardingDriver;
+
+  Result<void> wait(const std::function<void(Wake)>& begin) override {
+    return ForwardingDriver::wait([&](const Wake& wake) {
+      begin([this, wake] { after(wake_up, [wake](const Result<void>&) { wake(); }); });
+    });
+  }
+  std::shared_ptr<RetryTurns> retry_turns() override { return turns; }
+
+  sim::Duration wake_up{};
+  const std::shared_ptr<RetryTurns> turns = std::make_shared<RetryTurns>();
+};
+
+TEST(Contention, BlockingCall_CanBePassedUntilItsThreadRuns_AndThenGetsItsTurn) {
+  sim::Cluster cluster(1);
+  ASSERT_TRUE(cluster.start() && takes_transactions(cluster.node(1)));
+  const auto driver = std::make_shared<SlowlyWakingDriver>(cluster.node(1));
+  RetryTurns& turns = *driver->turns;
+  const RetryTurns::Place first;
+  std::optional<RetryTurns::Place> passer;
+  turns.join("n", first);
+  KeyValue kv(driver);
+  kv.async_sleep(100ms, [&](const Result<void>&) {
+    driver->wake_up = 10ms;
+    turns.leave("n", first);
+  });
+  kv.async_sleep(105ms, [&](const Result<void>&) { EXPECT_TRUE(turns.try_pass("n", passer)); });
+  kv.async_sleep(200ms, [&](const Result<void>&) {
+    if (passer) turns.leave("n", *passer);
+  });
+  const sim::Duration begun = cluster.now();
+  const auto count = [](Transaction& t) { t.put("n", t.number("n") + 1); };
+  EXPECT_EQ(kv.transact(count).value().attempts, 2U);
+  EXPECT_GT(cluster.now() - begun, 200ms);
+  EXPECT_LT(cluster.now() - begun, 400ms);
 }
 
 TEST(Contention, NextAfterAPut_WaitsForNoHeartbeat_AtAnyNode) {
