@@ -198,6 +198,10 @@ class Draw {
       plan_.link.bytes_per_second =
           std::max<std::uint64_t>(plan_.value_bytes * log_uniform(r, 1, 16), 128u << 10);
       plan_.timeout = std::chrono::seconds{5};
+      // No call of a calm run may fail, and each of its three hops may queue behind all clients.
+      const std::chrono::milliseconds queued(3'000 * plan_.clients * plan_.value_bytes /
+                                             plan_.link.bytes_per_second);
+      if (plan_.calm) plan_.timeout = std::max(plan_.timeout, queued);
     } else if (chance(r, 100) && plan_.request.profile != "hours" && !plan_.request.levels) {
       plan_.link = {log_uniform(r, Time(500), Time(8'000)), log_uniform(r, 8u << 20, 128u << 20)};
     }
