@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from cluster import Cluster, wait_until
 from events import Watch
@@ -108,7 +109,14 @@ class Restore(unittest.TestCase):
             self.restore(new, new.nodes[0], file)
             new.start()
             joined = new.add_node()
-            self.assertEqual(new.kvctl("member", "add", f"2={joined.peer}", "--wait")[0], 0)
+            answers = set()  # of the new member, while it joins
+            with ThreadPoolExecutor(1) as pool:
+                added = pool.submit(new.kvctl, "member", "add", f"2={joined.peer}", "--wait")
+                while not added.done():
+                    with contextlib.suppress(OSError):  # It may not listen yet.
+                        answers.add(read_at(joined, lost))
+            self.assertEqual(added.result()[0], 0)
+            self.assertNotIn("key_not_found", answers)
             self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)
             self.put(joined, b"own")
             self.assertEqual([read_at(node, lost) for node in new.nodes], ["compacted"] * 2)

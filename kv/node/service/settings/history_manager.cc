@@ -192,7 +192,8 @@ std::optional<Command> HistoryManager::next_task(const Replica& leader) {
   return std::nullopt;
 }
 
-/// Repeats the command for as long as its answer says that there is more to do.
+/// Repeats the command for as long as its answer says that there is more to do. A gap that an empty
+/// command has closed is replicated at once, because a member that joins cannot know it otherwise.
 void HistoryManager::propose_task(raft::GroupId group, Command command) {
   Replica* const leader = replicas_.find(group);
   if (!life_.running() || leader == nullptr || !leader->serves()) return;
@@ -203,8 +204,12 @@ void HistoryManager::propose_task(raft::GroupId group, Command command) {
                     Duty& duty = duties_[group];
                     duty.busy = false;
                     duty.rests_until = runtime_.now() + kTaskPause;
-                    if (result.kind == ProposeResult::Kind::kAnswer && result.answer.more)
-                      propose_task(group, command);
+                    if (result.kind != ProposeResult::Kind::kAnswer) return;
+                    if (result.answer.more) return propose_task(group, command);
+                    if (command.kind != CommandKind::kEmpty || !storage_.has_engine()) return;
+                    std::optional<Command> next = storage_.engine().gap_task(group);
+                    if (next && next->kind == CommandKind::kTable)
+                      propose_task(group, std::move(*next));
                   });
 }
 
