@@ -53,8 +53,7 @@ struct Call
   std::unique_ptr<GeneralRequest> general;  // null for plain reads and writes
   Done done;
   Effect effect = Effect::kNone;
-  Revision min_revision = 0;  // that the caller names for a write
-  bool keeps_ttl = false;     // It has a put with `keep_ttl`, which an older node would ignore.
+  Revision min_revision = 0;             // that the caller names for a write
   std::chrono::milliseconds wait{0};     // for a lock or for events
   Timeout asked;                         // by the caller
   std::chrono::milliseconds timeout{0};  // once it has begun; it includes `wait`

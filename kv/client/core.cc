@@ -185,9 +185,6 @@ bool Core::try_route(const CallPtr& call) {
 }
 
 std::optional<Error> Core::refuse(Call& call, const Link& link, std::size_t bytes) {
-  if (call.keeps_ttl && link.protocol() < door::kKeepTtlProtocol)
-    return Error(Errc::kUpgradePending, "node " + std::to_string(link.node()) +
-                                            " is too old for this request: upgrade it");
   if (bytes > link.frame_bytes_max())
     return Error(Errc::kTooLarge, "the request is over the " +
                                       std::to_string(link.frame_bytes_max()) +

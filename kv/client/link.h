@@ -60,7 +60,6 @@ class Link final : public net::FrameStream::Owner {
   /// The node owes an answer that should not take long.
   [[nodiscard]] bool owes() const { return in_flight_ > waits_ || pinged_; }
   [[nodiscard]] bool owes_ping() const { return pinged_; }
-  [[nodiscard]] std::uint16_t protocol() const { return limits_.protocol; }
   [[nodiscard]] NodeNumber node() const { return node_; }
   /// Says whether the connection has taken `timeout` since it began to try its last address. Call
   /// it regularly until the link is up.

@@ -306,7 +306,7 @@ void Core::link_refused(Link& link, const door::Goodbye& word) {
   if (door == nullptr) return;
   door->last_failure = door::name(word.reason);
   if (word.reason == door::Reason::kProtocol && word.protocol_max < door::kProtocolMin)
-    door->last_failure += " (this client needs nodes of 0.7.0 or later: upgrade them first)";
+    door->last_failure += " (this client needs nodes of 0.10.0 or later: upgrade them first)";
   if (word.reason == door::Reason::kIdle) return;
   routes_.avoid(link, now() + kAvoidFor);
   door->dial_after =

@@ -44,7 +44,6 @@ CallPtr write_call(Command command, const WriteOptions& options) {
   call->effect = effect_under(command.idempotency_key);
   call->request.explain = options.explain;
   call->min_revision = options.min_revision;
-  call->keeps_ttl = std::ranges::any_of(command.operations, &Operation::keep_ttl);
   call->request.body = std::move(command);
   return call;
 }
@@ -101,7 +100,6 @@ CallPtr request_call(Request request) {
       call->request.body.emplace<door::Coded>(door::Coded{encode_tagged(request)}).bytes.size();
   if (auto* txn = std::get_if<Txn>(&request)) {
     call->min_revision = txn->min_revision;
-    call->keeps_ttl = has_put_keeping_ttl(*txn);
     keep_first_member(*txn);
   }
   call->general->request = std::move(request);

@@ -60,7 +60,6 @@ bool read_map(wire::ClusterMap::Reader from, ClusterMap& to) {
   to.epoch = from.getEpoch();
   const HashParams hash{from.getHashId(), from.getHashSeed()};
   if (partitions.size() > 0 && hash.id != kHashXxh3) return false;
-  to.orders_writes = from.getOrdersWrites();
   to.partition_map = PartitionMap::founding(partitions.size(), hash);
   if (from.hasOwnership() && !read_intervals(from.getOwnership(), to.partition_map)) return false;
   NodeNumber last = 0;

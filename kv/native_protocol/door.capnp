@@ -37,7 +37,7 @@ struct ClusterMap {
   doors @3 :List(Door);  # rising by node
   partitions @4 :List(Partition);
   ownership @5 :Ownership;  # since version 4; null: equal intervals, as at the founding
-  ordersWrites @6 :Bool;    # Every node knows Request.minRevision.
+  ordersWrites @6 :Bool;    # no longer used
 }
 
 struct Ownership {
@@ -89,7 +89,7 @@ struct Request {
   }
   explain @11 :Bool;
   traceparent @12 :Data;  # as in the W3C header; a node that does not know it serves the request
-  minRevision @13 :UInt64;  # What it writes is stamped above this. See ClusterMap.ordersWrites.
+  minRevision @13 :UInt64;  # What it writes is stamped above this.
 }
 
 struct Coded {

@@ -105,8 +105,8 @@ void DoorConnection::on_request(std::string_view payload) {
   if (!decode_request(payload, request, refused)) return reject("garbage");
   ++server_->metrics().requests[request.body.index()];
   // An old client shows the text of a failure, but only one word of a refused hello.
-  if (protocol_ < kProtocolServedMin)
-    refused = "clients of 0.1.0 and 0.2.0 are not served: build the program with a newer library";
+  if (protocol_ < kProtocolMin)
+    refused = "clients of 0.9.0 or earlier are not served: build the program with a newer library";
   if (refused != nullptr) {
     return send({request.id, Failure{Error(Errc::kBadRequest, refused), false, false, 0}});
   }

@@ -157,7 +157,6 @@ std::size_t words(const Reply& reply) {
 
 void fill(const ClusterMap& m, wire::ClusterMap::Builder to) {
   to.setEpoch(m.epoch);
-  to.setOrdersWrites(m.orders_writes);
   to.setHashId(m.partition_map.hash().id);
   to.setHashSeed(m.partition_map.hash().seed);
   if (intervals_to_tell(m.partition_map) > 0) fill_intervals(m.partition_map, to.initOwnership());

@@ -18,11 +18,8 @@
 
 namespace cairn::kv::door {
 
-/// A node serves the versions from kProtocolServedMin on, and a client needs kProtocolMin.
-inline constexpr std::uint16_t kProtocolServedMin = 4, kProtocolMin = 6;
-/// From this version on, a put may have `keep_ttl`.
-inline constexpr std::uint16_t kKeepTtlProtocol = 7;
-inline constexpr std::uint16_t kProtocolMax = 7;
+/// Nodes and clients speak these versions.
+inline constexpr std::uint16_t kProtocolMin = 7, kProtocolMax = 7;
 /// A whole answer: a page of 8 MiB and the item that went beyond it, with their keys.
 inline constexpr std::size_t kAnswerFrameBytesMax = net::kFrameBytesMax;
 inline constexpr std::size_t kHelloFrameBytesMax = 64u << 10;  // of a client nobody knows yet
@@ -64,7 +61,7 @@ inline constexpr Reason kReasonLast = Reason::kOverflow;
 struct Goodbye {
   Reason reason = Reason::kGarbage;
   std::uint32_t retry_after_ms = 0;
-  std::uint16_t protocol_min = kProtocolServedMin;
+  std::uint16_t protocol_min = kProtocolMin;
   std::uint16_t protocol_max = kProtocolMax;
 };
 

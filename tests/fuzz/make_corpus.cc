@@ -206,8 +206,6 @@ void request_seeds(const fs::path& corpus) {
     const std::string name = "request/request-" + std::to_string(request.index());
     write(corpus / name, '\0' + encode_tagged(request));
   }
-  write(corpus / "request/request-2-positional",
-        std::string("\0\2\1\0\0\0p\x2c\1\0\0\0\0\0\0\0\0\0\0\1", 20));
   for (const Reply& reply : replies) {
     const std::string name = "request/reply-" + std::to_string(reply.index());
     write(corpus / name, '\1' + encode_tagged(reply));

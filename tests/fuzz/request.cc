@@ -1,5 +1,5 @@
-// Requests in both wire forms, and replies. With an odd first byte the rest is a reply. What
-// is taken must come back as it is when it is sent again.
+// Requests and replies. With an odd first byte the rest is a reply. What is taken must come back as
+// it is when it is sent again.
 #include <cstddef>
 #include <cstdint>
 #include <string>

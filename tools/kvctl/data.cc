@@ -149,26 +149,18 @@ int print_deleted(const Context& context, std::uint64_t deleted, const std::stri
 // Step by step to the end; a step is atomic, the whole is not.
 int del_prefix(const Context& context) {
   const std::string& prefix = context.settings.text("prefix");
-  if (prefix.empty() && !context.settings.on("all")) {
-    return fail(kUsage, "an empty prefix means every key there is; add --all if so");
-  }
+  if (auto complaint = covers_too_much(context.settings, prefix)) return fail(kUsage, *complaint);
   std::uint64_t deleted = 0;
   std::string cursor;
-  for (bool says_all = prefix.empty();;) {
+  for (;;) {
     Target target("/v1/kv");
-    target.with("prefix", prefix);
-    if (says_all) target.with("all", "true");
+    target.with("prefix", prefix).with("limit", std::to_string(kPage));
+    if (prefix.empty()) target.with("all", "true");
     if (!cursor.empty()) target.with("cursor", cursor);
     HttpRequest request{"DELETE", target.text(), {}, ""};
     add_fence(context, request);
     HttpResponse response;
-    Answer step = fetch_answer(context, request);
-    // Nodes of 0.9.0 neither know nor need the parameter.
-    if (says_all && parse_problem(step.response).code == "bad_request") {
-      says_all = false;
-      continue;
-    }
-    if (int status = accept_answer(std::move(step), response)) {
+    if (int status = exchange(context, request, response)) {
       if (deleted > 0) {
         say("it had deleted " + kv::count_text(deleted, "key") + "; the same command goes on");
       }
@@ -232,6 +224,20 @@ std::string level_lines(const Context& context, const boost::json::object& answe
 
 constexpr const char* kListsOfPage[] = {"items", "prefixes", "prefixes_base64"};
 
+int list_is_incomplete() {
+  return fail(kRefused,
+              "the list is incomplete: the nodes no longer keep its revision, as after a restart "
+              "or a minute's pause. Scan again, or let --allow-changes go on at a newer revision");
+}
+
+int read_page(const Context& context, const Target& target, HttpResponse& response) {
+  const HttpRequest request = read_request(context, target);
+  Answer answer = context.settings.on("allow-changes") ? fetch_allowing_changes(context, request)
+                                                       : fetch_answer(context, request);
+  if (has_lost_snapshot(request.target, answer)) return list_is_incomplete();
+  return accept_answer(std::move(answer), response);
+}
+
 // The pages of a scan as one answer, or printed as they come.
 class ScanOutput {
  public:
@@ -239,12 +245,8 @@ class ScanOutput {
 
   int page(const boost::json::object& answer) {
     const std::uint64_t revision = json_number(answer, "revision");
-    if (revision_ && revision != *revision_ && !context_.settings.on("allow-changes")) {
-      return fail(kRefused, "the list is incomplete: the nodes no longer keep its revision " +
-                                std::to_string(*revision_) +
-                                ", as after a restart or a minute's pause. Scan again, or let "
-                                "--allow-changes go on at a newer revision");
-    }
+    if (revision_ && revision != *revision_ && !context_.settings.on("allow-changes"))
+      return list_is_incomplete();
     revision_ = revision;
     filtered_ = filtered_ || warn_if_filtered(answer);
     if (context_.output == Output::kJson) {
@@ -313,7 +315,7 @@ int count_in_pages(const Context& context, const Target& range, HttpResponse& re
     target.with_flag("keys_only");
     target.with("limit", "10000");
     if (!cursor.empty()) target.with("cursor", cursor);
-    if (int status = exchange(context, read_request(context, target), response)) return status;
+    if (int status = read_page(context, target, response)) return status;
     auto page = json_object(response.body);
     count += json_array(page, "items").size();
     cursor = json_text(page, "next");
@@ -358,7 +360,7 @@ int list_pages(const Context& context, Target range, bool keys_only) {
     const std::uint64_t page = std::min(left, kPage);
     target.with("limit", std::to_string(page));
     if (!cursor.empty()) target.with("cursor", cursor);
-    if (int status = exchange(context, read_request(context, target), response)) return status;
+    if (int status = read_page(context, target, response)) return status;
     const auto answer = json_object(response.body);
     if (int status = output.page(answer)) return status;
     for (const char* name : kListsOfPage)
@@ -414,7 +416,7 @@ Setting if_revision() {
 Verb put_verb() {
   return {"put",
           "KEY VALUE|-|--file FILE",
-          "store a value: the argument after KEY; one that is a flag of put needs -- before it",
+          "store a value: the argument after KEY; one that is a flag of kvctl needs -- before it",
           "kvctl put greeting hello\n  kvctl put --if-absent config - < config.json",
           1,
           2,
@@ -441,7 +443,7 @@ Verb del_verb() {
           0,
           1,
           {text_flag("prefix", "P", "delete every key with this prefix, in atomic steps"),
-           switch_flag("all", "allow an empty prefix"), if_revision(), fence_flag()},
+           all_flag(), neighbours_flag(), if_revision(), fence_flag()},
           del};
 }
 

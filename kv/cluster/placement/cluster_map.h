@@ -28,8 +28,6 @@ struct ClusterMap {
   PartitionMap partition_map;
   std::vector<Door> doors;            // of the nodes that have one, rising by node
   std::vector<Partition> partitions;  // one for each of the partition map
-  /// Nodes set it for clients up to 0.9.0, which otherwise name no min_revision in a write.
-  bool orders_writes = false;
   friend bool operator==(const ClusterMap&, const ClusterMap&) = default;
 };
 

@@ -1,9 +1,7 @@
 #include "kv/command/requests/admin_messages.h"
 
-#include <cstddef>
 #include <utility>
 
-#include "kv/command/codec/plain_form.h"
 #include "kv/command/requests/admin_requests.h"
 #include "kv/command/requests/peer_message.h"
 
@@ -32,40 +30,10 @@ struct FieldList<PartitionsRequest::Reply> : FieldListOf<PartitionsRequest::Repl
   static void list(auto& f, auto& x) { f(1, x.partitions); }
 };
 
-// Field order of the positional form, which peers of 0.8.0 and 0.9.0 may send. Never add a field.
-void plain_fields(auto& f, OfType<NewMember> auto& x) {
-  f(x.id, x.learner, counted<std::uint16_t>(x.peer));
-}
-void plain_fields(auto& f, OfType<Member> auto& x) {
-  f(x.id, counted<std::uint16_t>(x.peer));
-}
-void plain_fields(auto& f, OfType<MemberChange> auto& x) {
-  f(x.dry_run, x.promote, counted<std::uint16_t>(x.remove), counted<std::uint16_t>(x.add));
-  if (f.goes_on(x.replicas != 0 || !x.update.empty()))
-    f(x.replicas, counted<std::uint16_t>(x.update));
-}
-void plain_fields(auto& f, OfType<MoveLeaderRequest> auto& x) {
-  f(x.partition, x.to);
-}
-void plain_fields(auto& f, OfType<RejoinRequest> auto& x) {
-  f(x.node, x.incarnation);
-}
-void plain_fields(auto& f, OfType<PartitionsRequest> auto& x) {
-  for (std::size_t i = 0; f.goes_on(i < x.partitions.size()); ++i) {
-    x.partitions.emplace_back();
-    f(x.partitions[i]);
-  }
-}
-void plain_fields(auto& f, OfType<StateComparison> auto& x) {
-  f(x.metadata, x.partition, x.node, x.deep, x.heal);
-}
-// Resharding has no fields here, because it is newer than the positional form.
-void plain_fields(auto& /*f*/, OfType<ReshardRequest> auto& /*x*/) {}
-
 namespace admin_form {
 namespace {
 
-/// Begins a tagged message. No positional message can begin with these bytes.
+/// Begins every message. Releases before 0.10.0 may send requests without it.
 constexpr std::string_view kMark = "\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF";
 
 }  // namespace
@@ -82,11 +50,8 @@ std::string AdminCodec<Asked>::encode(Asked asked) {
 
 template <class Asked>
 Result<Asked> AdminCodec<Asked>::decode(std::string_view bytes) {
-  if (bytes.starts_with(admin_form::kMark))
-    return decode_peer_message<Asked>(bytes.substr(admin_form::kMark.size()));
-  Asked asked;
-  if (read_plain_form(bytes, asked)) return asked;
-  return Error(Errc::kBadRequest, "the message of a peer cannot be read");
+  if (!bytes.starts_with(admin_form::kMark)) return sender_is_too_old();
+  return decode_peer_message<Asked>(bytes.substr(admin_form::kMark.size()));
 }
 
 template <class Asked>

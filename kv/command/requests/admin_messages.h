@@ -28,7 +28,7 @@ struct PartitionsRequest {
 };
 
 /// Encodes and decodes `Asked`: RejoinRequest, PartitionsRequest, or a <cairn/kv/members.h> request
-/// that a peer decides. decode() reads either wire form. Both decoders fail as request_from() does.
+/// that a peer decides. Both decoders fail as request_from() does.
 template <class Asked>
 struct AdminCodec {
   using Answer = typename Asked::Reply;

@@ -14,7 +14,7 @@ inline constexpr auto kLastEnumerator<AuthRequest::Action> = AuthRequest::Action
 void audit_auth(const AuthRequest& request, AuditRecord& record);
 
 template <>
-struct FieldList<Grant> : FieldListOf<Grant, 5> {
+struct FieldList<Grant> : FieldListOf<Grant> {
   static constexpr std::string_view kName = "Grant";
   static void list(auto& f, auto& x) {
     f(1, "prefix", x.prefix, style::kBytes);
@@ -28,7 +28,8 @@ struct FieldList<Grant> : FieldListOf<Grant, 5> {
 };
 
 template <>
-struct FieldList<AuthRequest> : FieldListOf<AuthRequest, 9> {
+struct FieldList<AuthRequest> : FieldListOf<AuthRequest> {
+  static constexpr std::size_t kLocalMembers = 1;  // all_keys
   static void list(auto& f, auto& x) {
     f(1, x.action);
     f(2, x.name);
@@ -43,7 +44,7 @@ struct FieldList<AuthRequest> : FieldListOf<AuthRequest, 9> {
 };
 
 template <>
-struct FieldList<Role> : FieldListOf<Role, 2> {
+struct FieldList<Role> : FieldListOf<Role> {
   static constexpr std::string_view kName = "Role";
   static void list(auto& f, auto& x) {
     f(1, "name", x.name);
@@ -52,7 +53,7 @@ struct FieldList<Role> : FieldListOf<Role, 2> {
 };
 
 template <>
-struct FieldList<User> : FieldListOf<User, 3> {
+struct FieldList<User> : FieldListOf<User> {
   static constexpr std::string_view kName = "User";
   static void list(auto& f, auto& x) {
     f(1, "name", x.name);
@@ -62,7 +63,7 @@ struct FieldList<User> : FieldListOf<User, 3> {
 };
 
 template <>
-struct FieldList<TokenInfo> : FieldListOf<TokenInfo, 6> {
+struct FieldList<TokenInfo> : FieldListOf<TokenInfo> {
   static constexpr std::string_view kName = "Token";
   static void list(auto& f, auto& x) {
     f(1, "id", x.id, style::kQuoted);
@@ -75,7 +76,7 @@ struct FieldList<TokenInfo> : FieldListOf<TokenInfo, 6> {
 };
 
 template <>
-struct FieldList<AuthState> : FieldListOf<AuthState, 9> {
+struct FieldList<AuthState> : FieldListOf<AuthState> {
   static void list(auto& f, auto& x) {
     f(1, x.enabled);
     f(2, x.auth_revision);

@@ -10,19 +10,14 @@
 namespace cairn::kv {
 namespace {
 
-/// The first byte of a message in the tagged form. A message in the positional form begins with its
-/// kind, which is below kPositionalKinds.
+/// The first byte of a message. Releases before 0.10.0 may begin a request with its kind instead.
 constexpr char kTaggedMark = '\x7F';
-constexpr std::size_t kPositionalKinds = 8;
+constexpr unsigned char kUntaggedKinds = 8;
 
 /// The lists of a message may take this much memory, plus a multiple of the message's size. Replies
 /// need the larger multiple for long runs of small events.
 constexpr std::size_t kListMemory = 16U << 20;
 constexpr std::size_t kRequestGrowthMax = 8, kReplyGrowthMax = 32;
-
-template <WireForm Form, class Message>
-constexpr std::size_t kKindsIn =
-    Form == WireForm::kTagged ? std::variant_size_v<Message> : kPositionalKinds;
 
 template <class Message>
 std::string write_message(const Message& message) {
@@ -33,24 +28,24 @@ std::string write_message(const Message& message) {
   return writer.finish();
 }
 
-template <class Message, class Reader, std::size_t... Kinds>
-void read_kind(Reader& reader, Message& message, std::index_sequence<Kinds...>) {
+template <class Message, std::size_t... Kinds>
+void read_kind(wire_form::Reader& reader, Message& message, std::index_sequence<Kinds...>) {
   std::uint8_t kind = 0;
   reader.read(kind);
   if (!((kind == Kinds && (reader.read(message.template emplace<Kinds>()), true)) || ...))
     reader.unknown("kind", kind);
 }
 
-template <WireForm Form, class Message>
+template <class Message>
 Result<Message> read_message(std::string_view bytes) {
   constexpr bool kIsReply = std::same_as<Message, Reply>;
-  wire_form::Reader<Form> reader(
+  wire_form::Reader reader(
       bytes, kListMemory + bytes.size() * (kIsReply ? kReplyGrowthMax : kRequestGrowthMax));
   Result<Message> message;
-  read_kind(reader, *message, std::make_index_sequence<kKindsIn<Form, Message>>());
+  read_kind(reader, *message, std::make_index_sequence<std::variant_size_v<Message>>());
   if (reader.done()) return message;
   const std::string what = kIsReply ? "the answer" : "the request";
-  if (Form == WireForm::kPositional || reader.unknown().empty())
+  if (reader.unknown().empty())
     message = Error(Errc::kBadRequest, what + " cannot be read");
   else
     message = Error(Errc::kUpgradePending, what + " has the unknown " + reader.unknown() +
@@ -59,6 +54,12 @@ Result<Message> read_message(std::string_view bytes) {
 }
 
 }  // namespace
+
+Error sender_is_too_old() {
+  return Error(Errc::kUpgradePending,
+               "this version does not run beside nodes of 0.9.0 or earlier: stop all nodes for the "
+               "upgrade, or roll to 0.10.0 first");
+}
 
 std::string encode_tagged(const Request& request) {
   return write_message(request);
@@ -69,13 +70,15 @@ std::string encode_tagged(const Reply& reply) {
 }
 
 Result<Request> request_from(std::string_view bytes) {
-  if (!bytes.starts_with(kTaggedMark)) return read_message<WireForm::kPositional, Request>(bytes);
-  return read_message<WireForm::kTagged, Request>(bytes.substr(1));
+  if (bytes.starts_with(kTaggedMark)) return read_message<Request>(bytes.substr(1));
+  if (!bytes.empty() && static_cast<unsigned char>(bytes[0]) < kUntaggedKinds)
+    return sender_is_too_old();
+  return Error(Errc::kBadRequest, "the request cannot be read");
 }
 
 Result<Reply> reply_from(std::string_view bytes) {
   if (!bytes.starts_with(kTaggedMark)) return Error(Errc::kBadRequest, "the answer cannot be read");
-  return read_message<WireForm::kTagged, Reply>(bytes.substr(1));
+  return read_message<Reply>(bytes.substr(1));
 }
 
 }  // namespace cairn::kv

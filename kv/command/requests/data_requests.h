@@ -12,7 +12,7 @@ template <>
 inline constexpr auto kLastEnumerator<QuotaRequest::Action> = QuotaRequest::Action::kRemove;
 
 template <>
-struct FieldList<WatchOptions> : FieldListOf<WatchOptions, 10> {
+struct FieldList<WatchOptions> : FieldListOf<WatchOptions> {
   static void list(auto& f, auto& x) {
     f(1, x.key);
     f(2, x.prefix);
@@ -30,7 +30,7 @@ struct FieldList<WatchOptions> : FieldListOf<WatchOptions, 10> {
 };
 
 template <>
-struct FieldList<EventsRequest> : FieldListOf<EventsRequest, 4> {
+struct FieldList<EventsRequest> : FieldListOf<EventsRequest> {
   static constexpr std::size_t kLocalMembers = 3;
   static void list(auto& f, auto& x) {
     f(1, x.watch);
@@ -41,7 +41,7 @@ struct FieldList<EventsRequest> : FieldListOf<EventsRequest, 4> {
 };
 
 template <>
-struct FieldList<Event> : FieldListOf<Event, 5> {
+struct FieldList<Event> : FieldListOf<Event> {
   static void list(auto& f, auto& x) {
     f(1, x.kind);
     f(2, x.item);
@@ -52,7 +52,7 @@ struct FieldList<Event> : FieldListOf<Event, 5> {
 };
 
 template <>
-struct FieldList<EventBatch> : FieldListOf<EventBatch, 5> {
+struct FieldList<EventBatch> : FieldListOf<EventBatch> {
   static void list(auto& f, auto& x) {
     f(1, x.events);
     f(2, x.revision);
@@ -105,7 +105,7 @@ struct RequestTraits<EventsRequest> {
 };
 
 template <>
-struct FieldList<HistorySettings> : FieldListOf<HistorySettings, 2> {
+struct FieldList<HistorySettings> : FieldListOf<HistorySettings> {
   static constexpr std::string_view kName = "HistorySettings";
   static void list(auto& f, auto& x) {
     f(1, "window", x.window);
@@ -114,7 +114,7 @@ struct FieldList<HistorySettings> : FieldListOf<HistorySettings, 2> {
 };
 
 template <>
-struct FieldList<HistoryRequest> : FieldListOf<HistoryRequest, 3> {
+struct FieldList<HistoryRequest> : FieldListOf<HistoryRequest> {
   static void list(auto& f, auto& x) {
     f(1, x.change);
     f(2, x.timeout);
@@ -125,7 +125,7 @@ struct FieldList<HistoryRequest> : FieldListOf<HistoryRequest, 3> {
 };
 
 template <>
-struct FieldList<HistoryState> : FieldListOf<HistoryState, 5> {
+struct FieldList<HistoryState> : FieldListOf<HistoryState> {
   static constexpr std::string_view kName = "History";
   static void list(auto& f, auto& x) {
     f(1, "settings", x.settings, style::kInline);
@@ -171,7 +171,7 @@ struct RequestTraits<HistoryRequest> {
 };
 
 template <>
-struct FieldList<UsageRequest> : FieldListOf<UsageRequest, 4> {
+struct FieldList<UsageRequest> : FieldListOf<UsageRequest> {
   static void list(auto& f, auto& x) {
     f(1, x.prefix);
     f(2, x.limit);
@@ -181,7 +181,7 @@ struct FieldList<UsageRequest> : FieldListOf<UsageRequest, 4> {
 };
 
 template <>
-struct FieldList<PrefixUsage> : FieldListOf<PrefixUsage, 3> {
+struct FieldList<PrefixUsage> : FieldListOf<PrefixUsage> {
   static constexpr std::string_view kName = "PrefixUsage";
   static void list(auto& f, auto& x) {
     f(1, "prefix", x.prefix, style::kBytes);
@@ -191,7 +191,7 @@ struct FieldList<PrefixUsage> : FieldListOf<PrefixUsage, 3> {
 };
 
 template <>
-struct FieldList<Usage> : FieldListOf<Usage, 5> {
+struct FieldList<Usage> : FieldListOf<Usage> {
   static constexpr std::string_view kName = "Usage";
   static void list(auto& f, auto& x) {
     f(1, "total", x.total, style::kInline);
@@ -224,10 +224,11 @@ struct RequestTraits<UsageRequest> {
 };
 
 template <>
-struct FieldList<QuotaRequest> : FieldListOf<QuotaRequest, 6> {
+struct FieldList<QuotaRequest> : FieldListOf<QuotaRequest> {
   static constexpr std::string_view kName = "QuotaBounds";
   static constexpr std::string_view kHint =
       "known are keys_max and bytes_max; the prefix stands in the query";
+  static constexpr std::size_t kLocalMembers = 1;  // all_keys
   static void list(auto& f, auto& x) {
     f(1, x.action);
     f(2, x.prefix);
@@ -239,7 +240,7 @@ struct FieldList<QuotaRequest> : FieldListOf<QuotaRequest, 6> {
 };
 
 template <>
-struct FieldList<Quota> : FieldListOf<Quota, 6> {
+struct FieldList<Quota> : FieldListOf<Quota> {
   static constexpr std::string_view kName = "Quota";
   static void list(auto& f, auto& x) {
     f(1, "prefix", x.prefix, style::kBytes);
@@ -252,7 +253,7 @@ struct FieldList<Quota> : FieldListOf<Quota, 6> {
 };
 
 template <>
-struct FieldList<Quotas> : FieldListOf<Quotas, 3> {
+struct FieldList<Quotas> : FieldListOf<Quotas> {
   static constexpr std::string_view kName = "Quotas";
   static void list(auto& f, auto& x) {
     f(1, "quotas", x.quotas);

@@ -81,7 +81,7 @@ template <class T>
 // --- the parts of many requests and replies ----------------------------------------------------
 
 template <>
-struct FieldList<Item> : FieldListOf<Item, 6> {
+struct FieldList<Item> : FieldListOf<Item> {
   static constexpr std::string_view kName = "Item";
   static void list(auto& f, auto& x) {
     f(1, "key", x.key, style::kBytes);
@@ -95,7 +95,7 @@ struct FieldList<Item> : FieldListOf<Item, 6> {
 };
 
 template <>
-struct FieldList<Phase> : FieldListOf<Phase, 3> {
+struct FieldList<Phase> : FieldListOf<Phase> {
   static constexpr std::string_view kName = "Phase";
   static void list(auto& f, auto& x) {
     f(1, "name", x.name);
@@ -105,7 +105,7 @@ struct FieldList<Phase> : FieldListOf<Phase, 3> {
 };
 
 template <>
-struct FieldList<Timing> : FieldListOf<Timing, 2> {
+struct FieldList<Timing> : FieldListOf<Timing> {
   static void list(auto& f, auto& x) {
     f(1, x.phases);
     f(2, x.total);

@@ -24,12 +24,9 @@ namespace cairn::kv {
 template <class T>
 struct FieldList;
 
-/// The fields up to the number `Positional` are those that the positional wire form has. That form
-/// is released, so the number never changes, and it is 0 for a new struct.
-template <class T, unsigned Positional = 0>
+template <class T>
 struct FieldListOf {
   using Value = T;
-  static constexpr unsigned kPositional = Positional;
   /// The number of members that are never serialized, such as a stop token. A test checks that all
   /// other members are listed.
   static constexpr std::size_t kLocalMembers = 0;
@@ -37,7 +34,7 @@ struct FieldListOf {
 
 template <class T>
 concept HasFieldList = requires {
-  FieldList<T>::kPositional;
+  FieldList<T>::kLocalMembers;
 };
 
 /// The highest value of `Enum`. Every enumeration that is sent on the wire specializes this.

@@ -12,7 +12,7 @@ template <>
 inline constexpr auto kLastEnumerator<LockRequest::Action> = LockRequest::Action::kInspect;
 
 template <>
-struct FieldList<LeaseRequest> : FieldListOf<LeaseRequest, 7> {
+struct FieldList<LeaseRequest> : FieldListOf<LeaseRequest> {
   static constexpr std::string_view kName = "LeaseTerms";
   static constexpr std::string_view kHint = "a lease has a ttl and may have one near and an id";
   static void list(auto& f, auto& x) {
@@ -27,7 +27,7 @@ struct FieldList<LeaseRequest> : FieldListOf<LeaseRequest, 7> {
 };
 
 template <>
-struct FieldList<Lease> : FieldListOf<Lease, 8> {
+struct FieldList<Lease> : FieldListOf<Lease> {
   static void list(auto& f, auto& x) {
     f(1, x.id);
     f(2, x.ttl);
@@ -92,7 +92,7 @@ struct RequestTraits<LeaseRequest> {
 };
 
 template <>
-struct FieldList<LockRequest> : FieldListOf<LockRequest, 9> {
+struct FieldList<LockRequest> : FieldListOf<LockRequest> {
   static constexpr std::size_t kLocalMembers = 1;
   static void list(auto& f, auto& x) {
     f(1, x.action);
@@ -117,7 +117,7 @@ struct FieldList<ListedWaiter> : FieldListOf<ListedWaiter> {
 };
 
 template <>
-struct FieldList<LockState> : FieldListOf<LockState, 11> {
+struct FieldList<LockState> : FieldListOf<LockState> {
   static constexpr std::string_view kName = "Lock";
   static constexpr std::size_t kLocalMembers = 1;  // in_doubt
   static void list(auto& f, auto& x) {

@@ -22,7 +22,7 @@ template <HasFieldList T>
 [[nodiscard]] Result<T> decode_peer_message(std::string_view bytes) {
   constexpr std::size_t kListMemoryMax = 64U << 20;
   T message;
-  wire_form::Reader<WireForm::kTagged> reader(bytes, kListMemoryMax);
+  wire_form::Reader reader(bytes, kListMemoryMax);
   reader.read(message);
   if (reader.done()) return message;
   if (reader.unknown().empty())

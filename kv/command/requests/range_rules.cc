@@ -178,7 +178,7 @@ Command range_txn_command(const RangeTxn& txn) {
 
 std::optional<RangeTxn> range_txn_of(const Command& command) {
   if (!is_range_txn(command)) return std::nullopt;
-  wire_form::Reader<WireForm::kTagged> reader(command.record, kRangeListMemory);
+  wire_form::Reader reader(command.record, kRangeListMemory);
   bool puts = false;
   RangeTxn txn;
   reader.read(puts);
@@ -202,7 +202,7 @@ Result<RangeTxnResult> range_txn_result_of(const Answer& answer) {
                  "the transaction visits more than 100000 keys (10000 below feature level 6), "
                  "reads more than 64 MiB or answers more than 9 MiB: ask for less");
   if (answer.error) return refusal_of(answer);
-  wire_form::Reader<WireForm::kTagged> reader(answer.record, kRangeListMemory);
+  wire_form::Reader reader(answer.record, kRangeListMemory);
   RangeTxnResult result{.revision = answer.revision};
   reader.read(result.succeeded);
   reader.read(result.results);

@@ -19,7 +19,7 @@ inline constexpr auto kLastEnumerator<TxnOp::Kind> = TxnOp::Kind::kRemovePrefix;
 // A transaction has no JSON names here, because http/json/txn_json.h gives it a form of its own.
 
 template <>
-struct FieldList<Fence> : FieldListOf<Fence, 2> {
+struct FieldList<Fence> : FieldListOf<Fence> {
   static void list(auto& f, auto& x) {
     f(1, x.name);
     f(2, x.token);
@@ -27,7 +27,7 @@ struct FieldList<Fence> : FieldListOf<Fence, 2> {
 };
 
 template <>
-struct FieldList<Compare> : FieldListOf<Compare, 7> {
+struct FieldList<Compare> : FieldListOf<Compare> {
   static void list(auto& f, auto& x) {
     f(1, x.key);
     f(2, x.field);
@@ -40,7 +40,7 @@ struct FieldList<Compare> : FieldListOf<Compare, 7> {
 };
 
 template <>
-struct FieldList<TxnOp> : FieldListOf<TxnOp, 8> {
+struct FieldList<TxnOp> : FieldListOf<TxnOp> {
   static void list(auto& f, auto& x) {
     f(1, x.kind);
     f(2, x.key);
@@ -57,7 +57,7 @@ struct FieldList<TxnOp> : FieldListOf<TxnOp, 8> {
 };
 
 template <>
-struct FieldList<Txn> : FieldListOf<Txn, 8> {
+struct FieldList<Txn> : FieldListOf<Txn> {
   static constexpr std::size_t kLocalMembers = 1;  // min_revision, which is sent separately
   static void list(auto& f, auto& x) {
     f(1, x.conditions);
@@ -73,7 +73,7 @@ struct FieldList<Txn> : FieldListOf<Txn, 8> {
 };
 
 template <>
-struct FieldList<TxnOpResult> : FieldListOf<TxnOpResult, 8> {
+struct FieldList<TxnOpResult> : FieldListOf<TxnOpResult> {
   static void list(auto& f, auto& x) {
     f(1, x.kind);
     f(2, x.version);
@@ -87,7 +87,7 @@ struct FieldList<TxnOpResult> : FieldListOf<TxnOpResult, 8> {
 };
 
 template <>
-struct FieldList<TxnResult> : FieldListOf<TxnResult, 5> {
+struct FieldList<TxnResult> : FieldListOf<TxnResult> {
   static void list(auto& f, auto& x) {
     f(1, x.succeeded);
     f(2, x.revision);

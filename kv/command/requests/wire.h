@@ -1,4 +1,4 @@
-// Writes any struct that has a FieldList in the tagged form, and reads both forms (README.md).
+// Writes and reads any struct that has a FieldList in the tagged form (README.md).
 #pragma once
 
 #include <algorithm>
@@ -21,15 +21,6 @@
 #include "kv/command/requests/fields.h"
 #include "kv/command/util/bytes.h"
 
-namespace cairn::kv {
-
-enum class WireForm : std::uint8_t {
-  kTagged,      // numbered fields
-  kPositional,  // what peers of 0.8.0 and 0.9.0 may send; it takes no new fields
-};
-
-}  // namespace cairn::kv
-
 namespace cairn::kv::wire_form {
 
 /// A tag is `number << 3 | skippable << 2 | type`. The tag 0 ends a struct.
@@ -38,7 +29,7 @@ inline constexpr unsigned kTypeMask = 3, kSkippable = 4, kNumberShift = 3;
 inline constexpr std::size_t kVarintBytesMax = 10;
 
 template <class T>
-concept Duration = std::same_as<T, std::chrono::duration<typename T::rep, typename T::period>>;
+concept Duration = std::derived_from<T, std::chrono::duration<typename T::rep, typename T::period>>;
 template <class T>
 concept Number = std::integral<T> || std::is_enum_v<T> || Duration<T> || std::same_as<T, Timeout> ||
     std::same_as<T, ListLimit>;
@@ -176,25 +167,18 @@ class Writer {
 };
 
 /// Decodes untrusted bytes. After the first error, every value read is zero or empty.
-template <WireForm Form>
 class Reader {
  public:
-  static constexpr bool kTagged = Form == WireForm::kTagged;
-
   /// The elements of all lists together may take `memory` bytes.
   Reader(std::string_view bytes, std::size_t memory) : in_(bytes), memory_(memory) {}
 
   template <class T>
   void operator()(unsigned number, T& field) {
-    if constexpr (!kTagged) {
-      if (number <= positional_) read(field);
-    } else {
-      while (tag_ != 0 && tag_ >> kNumberShift < number) skip_field();
-      if (tag_ >> kNumberShift != number) return clear(field);
-      const std::uint64_t tag = tag_;
-      read_as(tag & kTypeMask, field);
-      next_tag(tag);
-    }
+    while (tag_ != 0 && tag_ >> kNumberShift < number) skip_field();
+    if (tag_ >> kNumberShift != number) return clear(field);
+    const std::uint64_t tag = tag_;
+    read_as(tag & kTypeMask, field);
+    next_tag(tag);
   }
   template <class T>
   void operator()(unsigned number, std::string_view /*name*/, T& field, FieldStyle /*how*/ = {}) {
@@ -212,18 +196,14 @@ class Reader {
       if (const std::string_view bytes = in_.take(integer<std::uint32_t>()); !bytes.empty())
         value = T(bytes);
     } else if constexpr (Optional<T>) {
-      bool present = true;
-      if (!kTagged) read(present);
-      if (present) read_present(value);
+      read_present(value);
     } else if constexpr (List<T>) {
       read_list(value);
     } else {
       if (++depth_ > kDepthMax) return fail();
-      const unsigned outer = std::exchange(positional_, FieldList<T>::kPositional);
-      if (kTagged) next_tag(0);
+      next_tag(0);
       FieldList<T>::list(*this, value);
       while (tag_ != 0) skip_field();
-      positional_ = outer;
       --depth_;
     }
   }
@@ -277,6 +257,8 @@ class Reader {
     const auto n = integer<decltype(integer_of(value))>();
     if constexpr (std::same_as<T, Timeout>) {
       value = n == 0 ? Timeout() : Timeout(std::chrono::milliseconds(n));  // 0 stands for none
+    } else if constexpr (std::same_as<T, Ttl>) {
+      value = RemainingTtl(n);  // 0 stands for none
     } else if constexpr (std::is_enum_v<T>) {
       if (n > integer_of(kLastEnumerator<T>)) return unknown("enumerator", n);
       value = static_cast<T>(n);
@@ -291,9 +273,9 @@ class Reader {
   /// one byte there and may need hundreds in memory.
   template <class T>
   void read_list(std::vector<T>& values) {
-    std::uint64_t count = kTagged ? varint() : integer<std::uint32_t>();
-    if (kTagged && (count & kTypeMask) != kTypeOf<T>) return fail();
-    count = in_.count(kTagged ? count >> 2 : count, 1);
+    std::uint64_t count = varint();
+    if ((count & kTypeMask) != kTypeOf<T>) return fail();
+    count = in_.count(count >> 2, 1);
     if (count > memory_ / sizeof(T)) return fail();
     memory_ -= count * sizeof(T);
     values.reserve(count);
@@ -302,9 +284,7 @@ class Reader {
 
   template <std::integral T>
   T integer() {
-    if constexpr (!kTagged) {
-      return static_cast<T>(in_.le<std::make_unsigned_t<T>>());
-    } else if constexpr (std::is_signed_v<T>) {
+    if constexpr (std::is_signed_v<T>) {
       static_assert(sizeof(T) == sizeof(std::int64_t));
       const std::uint64_t n = varint();
       return static_cast<T>((n & 1) != 0 ? ~(n >> 1) : n >> 1);
@@ -357,7 +337,6 @@ class Reader {
   ByteReader in_;
   std::size_t memory_;
   std::uint64_t tag_ = 0;  // of the next field
-  unsigned positional_ = 0;
   unsigned depth_ = 0;
   std::string unknown_;
 };

@@ -150,7 +150,11 @@ bool serve_relayed(Services& parts, const PeerRequest& asked) {
     body = in.rest();
   }
   auto relayed = decode_relayed(body);
-  if (!relayed) return false;
+  if (!relayed) {
+    if (relayed.error().code != Errc::kUpgradePending) return false;
+    asked.reply(Refusal{relayed.error()});
+    return true;
+  }
   const auto* const events = std::get_if<EventsRequest>(&relayed->request);
   const bool may_have_events =
       events != nullptr && parts.life.serves_reads() && parts.watches.had_replica(relayed->group);

@@ -274,11 +274,12 @@ void dispatch_request(Services& parts, Request&& request, const AuthContext& pas
       request);
 }
 
-std::optional<RelayedRequest> decode_relayed(std::string_view body) {
+Result<RelayedRequest> decode_relayed(std::string_view body) {
   ByteReader in(body);
   const auto group = in.le<std::uint32_t>();
   Result<Request> request = request_from(in.rest());
-  if (!request || may_write(*request)) return std::nullopt;
+  if (!request) return request.error();
+  if (may_write(*request)) return Error(Errc::kBadRequest, "a write is not relayed");
   return RelayedRequest{group, std::move(*request)};
 }
 

@@ -21,8 +21,8 @@ struct RelayedRequest {
   Request request;
 };
 
-/// Decodes a peer's RequestKind::kRelayed. Returns nullopt if it is malformed or may write.
-[[nodiscard]] std::optional<RelayedRequest> decode_relayed(std::string_view body);
+/// Decodes a peer's RequestKind::kRelayed. It fails as request_from() does, or if it may write.
+[[nodiscard]] Result<RelayedRequest> decode_relayed(std::string_view body);
 
 /// Answers a request of a peer's RemoteReads for its group alone, from this node's replica. The
 /// request is never relayed again.

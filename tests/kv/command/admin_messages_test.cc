@@ -41,14 +41,6 @@ std::string u64(char low) {
   return low + std::string(7, '\0');
 }
 
-template <class Asked>
-void expect_read_as(const std::string& positional, const Asked& asked) {
-  using Codec = AdminCodec<Asked>;
-  EXPECT_EQ(Codec::encode(Codec::decode(positional).value()), Codec::encode(asked));
-  EXPECT_FALSE(Codec::decode(positional + 'x'));
-  EXPECT_FALSE(Codec::decode(positional.substr(0, positional.size() - 1)));
-}
-
 /// Checks that both messages arrive whole, and that no damage makes a decoder throw.
 template <class Asked>
 void expect_arrival(const Asked& asked, const typename Asked::Reply& reply) {
@@ -77,18 +69,10 @@ TEST(AdminMessages, EveryKind_Arrives) {
                  {3, false, 2, 1, 70, {15}, 4, {{"k", 5, 6}}, 1, true, true});
 }
 
-TEST(AdminMessages, PositionalForm_IsThatOfTheReleases) {
-  MemberChange change{.add = {{4, "a:1", true}}, .remove = {2}, .promote = 9, .dry_run = true};
-  const std::string head = "\1" + u64(9) + "\1\0"s + u64(2) + "\1\0"s + u64(4) + "\1\3\0a:1"s;
-  expect_read_as(head, change);
-  change.update = {{3, "c"}};
-  change.replicas = 5;
-  expect_read_as(head + "\5\0\0\0\1\0"s + u64(3) + "\1\0c"s, change);
-  expect_read_as("\3\0\0\0"s + u64(9), MoveLeaderRequest{3, 9});
-  expect_read_as(u64(3) + u64(9), RejoinRequest{3, 9});
-  expect_read_as("\1\0\0\0\2\0\0\0"s, PartitionsRequest{{1, 2}});
-  expect_read_as("\0\3\0\0\0"s + u64(2) + "\0\1"s,
-                 StateComparison{.partition = 3, .node = 2, .heal = true});
+TEST(AdminMessages, RequestOfAnEarlierRelease_IsRefusedWithTheUpgradeStep) {
+  const Error error = AdminCodec<MoveLeaderRequest>::decode("\3\0\0\0"s + u64(9)).error();
+  EXPECT_EQ(error.code, Errc::kUpgradePending);
+  EXPECT_TRUE(error.detail.ends_with("stop all nodes for the upgrade, or roll to 0.10.0 first"));
 }
 
 TEST(AdminMessages, NewerField_IsRefusedInARequest_AndSkippedInAReply) {

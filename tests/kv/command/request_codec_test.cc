@@ -164,12 +164,16 @@ TEST(RequestCodec, Transaction_ArrivesAsItLeft) {
   EXPECT_TRUE(txn.fence);
 }
 
-TEST(RequestCodec, Bytes_OfBothForms_NeverChange) {
+TEST(RequestCodec, Bytes_NeverChange) {
   const Request usage = UsageRequest{.prefix = "p", .limit = 300, .explain = true};
-  const std::string positional = "\2\1\0\0\0p\x2c\1\0\0\0\0\0\0\0\0\0\0\1"s;
-  EXPECT_EQ(encode_tagged(request_from(positional).value()), encode_tagged(usage));
   EXPECT_EQ(encode_tagged(usage), "\x7f\2\x09\1p\x10\xac\2\x20\1\0"s);
   EXPECT_EQ(encode_tagged(Reply(Lease{.id = 5, .keys = {"k"}})), "\x7f\3\x0c\5\x27\5\1k\0"s);
+}
+
+TEST(RequestCodec, RequestOfAnEarlierRelease_IsRefusedWithTheUpgradeStep) {
+  const Error error = request_from("\2\1\0\0\0p\x2c\1\0\0\0\0\0\0\0\0\0\0\1"s).error();
+  EXPECT_EQ(error.code, Errc::kUpgradePending);
+  EXPECT_TRUE(error.detail.ends_with("stop all nodes for the upgrade, or roll to 0.10.0 first"));
 }
 
 /// Returns what the earlier build reads, or what it refuses.
@@ -177,7 +181,7 @@ std::string as_read_earlier(const LaterTerms& terms, bool is_reply) {
   wire_form::Writer writer(is_reply);
   writer.write(terms);
   const std::string bytes = writer.finish();
-  wire_form::Reader<WireForm::kTagged> reader(bytes, 1024);
+  wire_form::Reader reader(bytes, 1024);
   EarlierTerms read;
   reader.read(read);
   return reader.done() ? read.name + std::to_string(read.limit) : reader.unknown();

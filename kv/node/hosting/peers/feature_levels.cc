@@ -62,7 +62,8 @@ bool FeatureLevels::refuses(const net::Hello& hello) {
       hello.feature_level >= least_
           ? " and the cluster is at " + std::to_string(reached()) + "; upgrade that node"
           : " and this version needs " + std::to_string(least_) +
-                "; stop all nodes for the upgrade, or roll to 0.9.0 first, without --feature-level";
+                "; stop all nodes for the upgrade, or roll to 0.9.0 first, without "
+                "--feature-level, and then to 0.10.0";
   log_.write({LogLine::Level::kWarning, "refuses node " + std::to_string(hello.node) +
                                             ": it offers feature level " +
                                             std::to_string(hello.feature_level) + step});

@@ -1,8 +1,6 @@
 #include "kv/node/service/write/write_router.h"
 
-#include <algorithm>
 #include <cstddef>
-#include <memory>
 #include <optional>
 
 #include "kv/command/codec/footprint.h"
@@ -11,26 +9,11 @@
 namespace cairn::kv {
 namespace {
 
-bool drops_lifetime(const TxnOp& op) {
-  return op.kind == TxnOp::Kind::kAdd && !op.keep_ttl && !adds_with_lifetime(op);
-}
-
-/// Makes a transaction's adds keep their keys' lifetimes, unless they are given others. Returns the
-/// command as it was given, or null if that is the same.
-std::shared_ptr<Command> keep_lifetimes(Command& command) {
-  if (std::ranges::none_of(command.txn.then, drops_lifetime) &&
-      std::ranges::none_of(command.txn.otherwise, drops_lifetime))
-    return nullptr;
-  auto as_given = std::make_shared<Command>(command);
-  for (auto* const branch : {&command.txn.then, &command.txn.otherwise})
-    for (TxnOp& op : *branch) op.keep_ttl = op.keep_ttl || drops_lifetime(op);
-  return as_given;
-}
-
-bool is_idempotency_mismatch(const Result<Answer>& answer) {
-  if (answer) return answer->error == Errc::kIdempotencyMismatch;
-  return answer.error().code == Errc::kIdempotencyMismatch &&
-         answer.error().committed == Committed::kNo;
+/// Makes a transaction's adds keep their keys' lifetimes, unless they are given others.
+void keep_lifetimes(TxnBody& txn) {
+  for (auto* const branch : {&txn.then, &txn.otherwise})
+    for (TxnOp& op : *branch)
+      if (op.kind == TxnOp::Kind::kAdd && !adds_with_lifetime(op)) op.keep_ttl = true;
 }
 
 }  // namespace
@@ -39,39 +22,20 @@ void WriteRouter::submit(raft::GroupId group, Command&& command, Micros deadline
                          Callback<Answer> done) {
   if (command.kind != CommandKind::kTxn)
     return route(group, std::move(command), deadline, std::move(done));
-  if (auto as_given = keep_lifetimes(command))
-    done = resending(std::move(as_given), deadline, std::move(done));
+  keep_lifetimes(command.txn);
   reserve_answer(group, std::move(command), deadline, std::move(done));
 }
 
 bool WriteRouter::takes_directly(raft::GroupId group, const Command& command) const {
   return writes_.takes_directly(group) &&
          (command.kind != CommandKind::kTxn || memory_.bytes_for(command.txn) == 0) &&
-         !spans_partitions(command, routes_.map()) && !has_prerequisites(command);
+         !spans_partitions(command, routes_.map()) && !has_prerequisites(command) &&
+         !detours_.has_overdue_keys();
 }
 
 std::optional<Result<Answer>> WriteRouter::submit_directly(Command&& command, DirectWrite& write) {
-  const std::shared_ptr<Command> as_given = keep_lifetimes(command);
-  if (!as_given) return writes_.submit_directly(std::move(command), write);
-  write.later = [this, as_given, deadline = write.deadline, later = std::move(write.later)] {
-    return resending(as_given, deadline, later());
-  };
-  std::optional<Result<Answer>> answer = writes_.submit_directly(std::move(command), write);
-  if (!answer || !is_idempotency_mismatch(*answer)) return answer;
-  write.later()(std::move(*answer));
-  return std::nullopt;
-}
-
-/// `keep_ttl` is part of what an idempotency key compares, and nodes up to 0.9.0 log an add without
-/// it. So a mismatch may be the retry of such a request, which must get its first answer.
-Callback<Answer> WriteRouter::resending(std::shared_ptr<Command> as_given, Micros deadline,
-                                        Callback<Answer> done) {
-  return [this, deadline, as_given = std::move(as_given),
-          done = std::move(done)](Result<Answer> answer) {
-    if (!is_idempotency_mismatch(answer)) return done(std::move(answer));
-    const raft::GroupId owner = routes_.group_of(first_key_of(as_given->txn));
-    reserve_answer(owner, std::move(*as_given), deadline, done);
-  };
+  keep_lifetimes(command.txn);
+  return writes_.submit_directly(std::move(command), write);
 }
 
 void WriteRouter::reserve_answer(raft::GroupId group, Command&& command, Micros deadline,
@@ -92,6 +56,19 @@ bool WriteRouter::has_prerequisites(const Command& command) const {
 
 void WriteRouter::route(raft::GroupId group, Command&& command, Micros deadline,
                         Callback<Answer>&& done) {
+  if (!detours_.has_overdue_keys())
+    return dispatch(group, std::move(command), deadline, std::move(done));
+  if (command.epoch == 0) command.epoch = routes_.epoch();  // the map by which `group` was chosen
+  const auto held = std::make_shared<Command>(std::move(command));
+  detours_.clear_overdue_keys(
+      held, deadline, [=, this, done = std::move(done)](const Result<void>& cleared) mutable {
+        if (!cleared) return done(cleared.error());
+        dispatch(group, std::move(*held), deadline, std::move(done));
+      });
+}
+
+void WriteRouter::dispatch(raft::GroupId group, Command&& command, Micros deadline,
+                           Callback<Answer>&& done) {
   if (spans_partitions(command, routes_.map()))
     return detours_.across_partitions(std::move(command), deadline, std::move(done));
   if (has_prerequisites(command))

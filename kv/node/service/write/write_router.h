@@ -5,7 +5,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <optional>
 #include <utility>
 
@@ -24,6 +23,8 @@ class WriteRouter {
   struct Detours {
     std::function<void(Command&&, Micros, Callback<Answer>)> across_partitions;
     std::function<void(raft::GroupId, Command&&, Micros, Callback<Answer>)> after_prerequisites;
+    std::function<bool()> has_overdue_keys;
+    std::function<void(std::shared_ptr<const Command>, Micros, Callback<void>)> clear_overdue_keys;
   };
 
   WriteRouter(const Routes& routes, Writes& writes, AnswerMemory& memory, Detours detours)
@@ -38,13 +39,11 @@ class WriteRouter {
                                                               DirectWrite& write);
 
  private:
-  /// Wraps `done`, so that the transaction is sent again as it was given if that may help.
-  [[nodiscard]] Callback<Answer> resending(std::shared_ptr<Command> as_given, Micros deadline,
-                                           Callback<Answer> done);
   void reserve_answer(raft::GroupId group, Command&& command, Micros deadline,
                       Callback<Answer> done);
   [[nodiscard]] bool has_prerequisites(const Command& command) const;
   void route(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
+  void dispatch(raft::GroupId group, Command&& command, Micros deadline, Callback<Answer>&& done);
 
   const Routes& routes_;
   Writes& writes_;

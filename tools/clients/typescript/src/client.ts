@@ -80,23 +80,18 @@ export class Client implements AsyncDisposable {
   async deletePrefix(prefix: Data, options: CallOptions & { all?: boolean } = {}): Promise<number> {
     checkOptions("deletePrefix", options);
     const { fence, signal } = options;
-    const query: Query = { prefix: toBytes(prefix) };
+    const query: Query = { prefix: toBytes(prefix), limit: 1000 };
     if (toBytes(prefix).length === 0) {
       if (options.all !== true) {
         throw new BadRequestError("the prefix is empty: set all to true if you mean all keys");
       }
       query.all = "true";
     }
-    const ask = () => this.#cluster.ask<WireWrite>(
-      { method: "DELETE", path: "/v1/kv", query, fence, signal, idempotencyKey: writeKey() });
     let deleted = 0;
     try {
       for (;;) {
-        const step = await ask().catch((error: unknown) => {
-          if (!(error instanceof BadRequestError) || !query.all) throw error;
-          delete query.all; // Nodes of 0.9.0 neither know nor need the parameter.
-          return ask();
-        });
+        const step = await this.#cluster.ask<WireWrite>(
+          { method: "DELETE", path: "/v1/kv", query, fence, signal, idempotencyKey: writeKey() });
         deleted += step.deleted;
         if (step.next === null) return deleted;
         query.cursor = step.next;

@@ -113,7 +113,7 @@ class AsyncClient:
                             all: bool = False) -> int:
         """Deletes all keys with the prefix, in steps, and returns their number. An empty prefix
         needs `all`."""
-        deleted, query, fence = 0, {"prefix": to_bytes(prefix)}, fence_of(fence)
+        deleted, query, fence = 0, {"prefix": to_bytes(prefix), "limit": b"1000"}, fence_of(fence)
         if not query["prefix"]:
             if all is not True:
                 raise BadRequestError("the prefix is empty: pass all=True if you mean all keys")
@@ -123,8 +123,6 @@ class AsyncClient:
                 step = await self._cluster.ask(
                     Request("DELETE", "/v1/kv", query, fence=fence, idempotency_key=write_key()))
             except CairnError as error:
-                if isinstance(error, BadRequestError) and query.pop("all", b""):
-                    continue  # Nodes of 0.9.0 neither know nor need the parameter.
                 if deleted:
                     error.committed = "partial"
                 raise
