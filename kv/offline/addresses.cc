@@ -57,7 +57,11 @@ Result<std::vector<ClusterNode>> change_addresses(wal::FileSystem& files,
   }
   const ClusterRecord* newest = &all[0].next;
   for (Directory& one : all) {
-    if (auto done = one.identity.correct_cluster(one.next); !done) return done.error();
+    if (auto done = one.identity.correct_cluster(one.next); !done)
+      return Error(done.error().code,
+                   done.error().detail +
+                       "; the directories named before this one have the new addresses: repeat "
+                       "the command before you start a node");
     if (one.next.epoch > newest->epoch) newest = &one.next;
   }
   return newest->nodes;

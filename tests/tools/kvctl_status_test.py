@@ -203,12 +203,40 @@ class StatusTest(DoorTest):
                            environment={"CAIRN_ENDPOINTS": self.door.url})
         self.assertEqual((code, out), (0, b"node 2 is drained: it leads nothing, and may be "
                                           b"stopped\n"))
-        method, path, _, body = self.nodes[1].requests[1]
+        method, path, _, body = next(r for r in self.nodes[1].requests if r[0] != "GET")
         self.assertEqual((method, path, json.loads(body)),
                          ("POST", "/v1/node/drain", {"seconds": 2}))
         code, _, err = run(KVCTL, "drain", "9", environment={"CAIRN_ENDPOINTS": self.door.url})
         self.assertEqual(code, 1)
         self.assertIn("node 9 is not a member", err)
+
+    def test_drain_counts_the_voters_that_remain(self):
+        def drain(node):
+            code, _, err = run(KVCTL, "drain", node, environment={"CAIRN_ENDPOINTS": self.door.url})
+            return code, "writes would stop" in err
+        for door in self.nodes:
+            door.answers["/v1/node/drain"] = {}
+        self.say(2)
+        self.say(3, draining=True)
+        self.assertEqual((drain("2"), self.drained()), ((1, True), []))
+        self.say(3)
+        self.cluster["partitions"][1]["replicas"][2]["state"] = "stalled"
+        self.assertEqual((drain("2"), self.drained()), ((1, True), []))
+        self.assertEqual((drain("3"), self.drained()), ((0, False), [3]))
+
+    def test_the_newest_view_of_a_member_counts(self):
+        def view(node, epoch, **changed):
+            nodes = [{**one, "state": "self" if one["id"] == node else "up"}
+                     for one in self.cluster["nodes"]]
+            nodes[node - 1].update(changed)
+            self.nodes[node - 1].answers["/v1/cluster"] = {
+                **self.cluster, "node": node, "epoch": epoch, "nodes": nodes}
+        view(1, 9, membership="removed")
+        view(2, 4)
+        view(3, 8)
+        endpoints = "--endpoints=" + ",".join(door.url for door in self.nodes)
+        self.assertIn(b"epoch 8", run(KVCTL, "member", "list", endpoints)[1])
+        self.assertIn(b"seen by node 3", run(KVCTL, "cluster", endpoints)[1])
 
     def test_another_node_at_the_same_address_is_not_drained(self):
         self.cluster["nodes"][1]["http"] = self.cluster["nodes"][0]["http"]

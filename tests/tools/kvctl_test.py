@@ -74,13 +74,16 @@ class KvctlTest(DoorTest):
         self.refused(2, "put", "k", "--file", "/nonexistent")
 
     def test_put_takes_whatever_follows_the_key_but_its_flags(self):
-        for value in ("-h", "--help", "-----BEGIN KEY-----\nx\n", "-1", "--no-such-flag=1"):
-            self.ok("put", "opt", value)
+        for value in ("-----BEGIN KEY-----\nx\n", "-1", "--no-such-flag=1"):
+            self.ok("put", "opt", "--timeout", "5s", value, "--prev")
             self.assertEqual(self.door.items[b"opt"], value.encode())
-        for flag in ("--if-absent", "--file", "--output"):
+        for flag in ("--if-absent", "--file", "--output", "-h", "--help", "--version", "--dry-run",
+                     "--prefix=a", "--keys_only"):
             self.assertIn("write -- before it", self.refused(2, "put", "opt", flag))
-        self.ok("put", "opt", "--timeout", "5s", "-h", "--prev")
-        self.assertEqual(self.door.items[b"opt"], b"-h")
+            self.assertIn("write --prefix=VALUE", self.refused(2, "del", "--prefix", flag))
+            self.ok("put", "--", "escaped", flag)
+            self.assertEqual(self.door.items[b"escaped"], flag.encode())
+        self.assertEqual(self.door.items[b"opt"], b"--no-such-flag=1")
         self.ok("put", "--", "--key", "--value")
         self.assertEqual(self.door.items[b"--key"], b"--value")
         self.ok("put", "k", "--", "--file")
@@ -138,17 +141,26 @@ class KvctlTest(DoorTest):
         self.assertEqual((status, json.loads(out)["deleted"]), (0, 5))
         self.assertEqual(err, "2 deleted\n4 deleted\n")
         self.assertEqual(list(self.door.items), [b"q"])
+        self.assertEqual(self.door.requests[0][1], "/v1/kv?prefix=p/&limit=1000")
         self.refused(2, "del", "--prefix", "")
         self.refused(2, "del")
         self.refused(2, "del", "k", "--prefix", "p")
 
-    def test_all_keys_are_deleted_at_a_node_that_awaits_its_upgrade(self):
+    def test_a_refused_delete_of_all_keys_is_not_repeated(self):
         self.door.items[b"k"] = b""
         self.door.script = [(400, "bad_request", False, "no")]
-        self.ok("del", "--prefix", "", "--all")
+        self.assertNotEqual(self.kvctl("del", "--prefix", "", "--all")[0], 0)
         self.assertEqual([request[1] for request in self.door.requests],
-                         ["/v1/kv?prefix=&all=true", "/v1/kv?prefix="])
+                         ["/v1/kv?prefix=&limit=1000&all=true"])
+        self.ok("del", "--prefix", "", "--all")
         self.assertEqual(self.door.items, {})
+
+    def test_a_quota_of_all_keys_is_removed_at_a_node_that_does_not_know_all(self):
+        self.door.answers["/v1/quotas"] = {"quotas": []}
+        self.door.script = [(400, "bad_request", False, "no")]
+        self.assertEqual(self.kvctl("quota", "remove", "", "--all")[0], 0)
+        self.assertEqual([request[1] for request in self.door.requests],
+                         ["/v1/quotas?prefix=&all=true", "/v1/quotas?prefix="])
 
     def test_a_look_alike_in_a_zone_is_named(self):
         self.assertIn("U+2013", self.refused(2, "member", "zone", "1=eu\u2013west"))
@@ -258,7 +270,7 @@ class KvctlTest(DoorTest):
         self.door.script = [502]  # a node may have seen it: asked again with the same key
         self.ok("put", "k", "v")
         self.door.script = [504]
-        self.assertIn("outcome_unknown", self.refused(1, "del", "--prefix", "k"))
+        self.assertIn("outcome_unknown", self.refused(1, "del", "--prefix", "k", "--neighbours"))
 
     def test_lost_answer_of_a_put_is_asked_again_with_the_same_key(self):
         self.door.script = ["close", UNKNOWN]
@@ -269,7 +281,7 @@ class KvctlTest(DoorTest):
     def test_lost_answer_of_a_prefix_delete_is_not_sent_again(self):
         self.door.items[b"p"] = b""
         self.door.script = ["close"]
-        self.assertIn("outcome_unknown", self.refused(1, "del", "--prefix", "p"))
+        self.assertIn("outcome_unknown", self.refused(1, "del", "--prefix", "p/"))
         self.assertEqual(len(self.door.requests), 1)
 
     def test_unknown_stays_unknown_when_a_later_try_was_not_done(self):
@@ -287,7 +299,7 @@ class KvctlTest(DoorTest):
         silent = self.add_door()
         endpoints = ",".join([self.door.url] + [silent.url] * 39)
         self.door.items[b"k"] = b"v"
-        for words, out in ((("get", "k"), b"v"), (("del", "--prefix", "k"), b"1\n")):
+        for words, out in ((("get", "k"), b"v"), (("del", "--prefix=k", "--neighbours"), b"1\n")):
             with self.subTest(words[0]):
                 silent.script = ["silent"] * 100
                 self.door.script = [lambda: self.door.stopped.wait(0.5)] * 2
@@ -374,9 +386,11 @@ class KvctlTest(DoorTest):
                          {"add": [{"id": 4, "peer": "127.0.0.1:9004"}], "dry_run": True})
         self.assertRegex(out, r"0 +1,2 +1,2,4 +- +0 now, no quorum during, 1 after +1000")
         self.assertIn("dry run: nothing is changed", out)
-        self.assertIn("change 5", self.ok("member", "remove", "2", "3").decode())
+        status, out, err = self.kvctl("member", "remove", "2", "3")
+        self.assertEqual((status, b"change 5" in out), (0, True))
+        self.assertIn("nodes 2,3 must run until the change is done", err)
         self.assertEqual(json.loads(self.door.requests[-2][3]), {"remove": [2, 3]})
-        self.ok("member", "replace", "3", "6=h:1")
+        self.assertIn("node 3 must run", self.kvctl("member", "replace", "3", "6=h:1")[2])
         self.assertEqual(json.loads(self.door.requests[-1][3]),
                          {"add": [{"id": 6, "peer": "h:1"}], "remove": [3]})
         self.ok("member", "add", "5=h:2", "--learner")
@@ -385,7 +399,7 @@ class KvctlTest(DoorTest):
         self.assertEqual(self.door.requests[-1][1::2], ("/v1/cluster/nodes/5/promote", b""))
         self.ok("member", "promote", "5", "--dry-run")
         self.assertEqual(json.loads(self.door.requests[-1][3]), {"dry_run": True})
-        plan = json.loads(self.ok("member", "remove", "2", "--output", "json"))
+        plan = json.loads(self.kvctl("member", "remove", "2", "--output", "json")[1])
         self.assertEqual(plan["change"], "5")
 
     def test_member_wrong_words_are_usage(self):

@@ -1,5 +1,6 @@
 // The verbs that show the cluster: cluster, ring.
 #include "tools/kvctl/kvctl.h"
+#include "tools/kvctl/nodes.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
 
@@ -42,7 +43,7 @@ std::string without_leader(const boost::json::object& answer) {
 
 int cluster(const Context& context) {
   HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+  if (int status = read_cluster(context, response)) return status;
   const auto answer = json_object(response.body);
   const std::string leaderless = without_leader(answer);
   const auto shown = [&](const std::string& text) {
@@ -75,6 +76,8 @@ int cluster(const Context& context) {
 
 int ring(const Context& context) {
   HttpResponse response;
+  if (context.client.size() > 1)  // Find the member that knows best.
+    if (int status = read_cluster(context, response)) return status;
   const std::string target = "/v1/ring/" + percent_encode(context.arguments[0]);
   if (int status = exchange(context, {"GET", target, {}, ""}, response)) return status;
   if (context.output != Output::kTable) return print(response.body + "\n") ? kDone : kRefused;

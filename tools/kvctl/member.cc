@@ -153,7 +153,8 @@ int wait_for(const Context& context, std::uint64_t change) {
   std::string told;
   for (;;) {
     HttpResponse response;
-    if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+    if (int status = accept_answer(newest_view(context, ask_for_cluster(context)), response))
+      return fail(status, "the change goes on by itself: see kvctl member list");
     const json::object cluster = json_object(response.body);
     std::string progress = progress_of(cluster, change);
     if (progress.empty()) return kDone;
@@ -191,8 +192,13 @@ int show_plan(const Context& context, const HttpRequest& request) {
           ? plan_text(plan) + advice_after(context, json_object(request.body), plan)
           : response.body + "\n";
   if (!print(text)) return kRefused;
-  if (!context.settings.on("wait") || response.status != 202) return kDone;
-  return wait_for(context, json_number(plan, "change"));
+  if (response.status != 202) return kDone;
+  if (context.settings.on("wait")) return wait_for(context, json_number(plan, "change"));
+  if (const json::array leaving = json_array(json_object(request.body), "remove"); !leaving.empty())
+    say((leaving.size() == 1 ? "node " : "nodes ") + joined_or_dash(leaving) +
+        " must run until the change is done, unless down already: --wait waits for that, and "
+        "kvctl member list shows it");
+  return kDone;
 }
 
 int post_change(const Context& context, json::object body) {
@@ -295,7 +301,7 @@ int promote(const Context& context) {
 
 int list(const Context& context) {
   HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+  if (int status = read_cluster(context, response)) return status;
   if (context.output != Output::kTable) return print(response.body + "\n") ? kDone : kRefused;
   const auto answer = json_object(response.body);
   const bool zoned = has_zones(answer);

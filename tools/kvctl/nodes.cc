@@ -4,8 +4,10 @@
 #include <chrono>
 #include <iterator>
 #include <thread>
+#include <tuple>
 
 #include "tools/lib/settings/token_flags.h"
+#include "tools/lib/status/status_json.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/units.h"
 
@@ -133,9 +135,26 @@ struct EndpointView {
     std::string id = json_text(cluster, "cluster_id");
     return id.find_first_not_of('0') == std::string::npos ? std::string() : id;
   }
+  [[nodiscard]] bool is_removed() const {
+    return kv::health::is_of_removed_node(cluster_in(cluster));
+  }
 };
 
-/// Returns `answered` and the views of all other endpoints.
+/// Moves the view that knows most to the front. A suspended member names its cluster, but knows
+/// neither its partitions nor who is up. Of several clusters, the first one counts.
+void put_best_first(std::vector<EndpointView>& views) {
+  const auto knowledge = [](const EndpointView& view) {
+    if (view.cluster_id().empty()) return 0;
+    return view.is_removed() ? 1 : json_array(view.cluster, "partitions").empty() ? 2 : 3;
+  };
+  const std::string id = std::ranges::max_element(views, {}, knowledge)->cluster_id();
+  const auto best = std::ranges::max_element(views, {}, [&](const EndpointView& view) {
+    return std::tuple(view.cluster_id() == id, knowledge(view), json_number(view.cluster, "epoch"));
+  });
+  std::rotate(views.begin(), best, best + 1);
+}
+
+/// Returns `answered` and the views of all other endpoints, the best first.
 std::vector<EndpointView> views_of_endpoints(const Context& context, boost::json::object answered,
                                              milliseconds timeout) {
   std::vector<Endpoint> others = context.client.endpoints();
@@ -153,7 +172,15 @@ std::vector<EndpointView> views_of_endpoints(const Context& context, boost::json
     });
   }
   for (std::thread& thread : threads) thread.join();
+  put_best_first(views);
+  context.client.prefer(views.front().endpoint);
   return views;
+}
+
+int refuse_removed(const EndpointView& view) {
+  if (!view.is_removed()) return kDone;
+  return fail(kRefused, "node " + json_text(view.cluster, "node") +
+                            " was removed from the cluster: name a member in --endpoints");
 }
 
 /// Asks the node at one of --endpoints that has answered as this node of this cluster, and else at
@@ -184,6 +211,9 @@ std::optional<Endpoint> reach_node(const Context& context, const std::vector<End
 void judge_endpoints(const std::vector<EndpointView>& views, ClusterPage& page) {
   for (const EndpointView& view : views) {
     const std::string id = view.cluster_id();
+    if (view.is_removed() && &view != &views.front())
+      page.notes.push_back("node " + json_text(view.cluster, "node") + " at the endpoint " +
+                           view.endpoint.url() + " was removed from the cluster");
     if (view.cluster.empty() || id == page.cluster_id) continue;
     if (id.empty())
       page.notes.push_back("the endpoint " + view.endpoint.url() +
@@ -210,11 +240,7 @@ int look_at_cluster(const Context& context, Answer answer, ClusterPage& page) {
   if (int status = accept_answer(std::move(answer), response)) return status;
   const auto views =
       views_of_endpoints(context, json_object(response.body), status_timeout(context));
-  // A suspended member names its cluster, but knows neither its partitions nor who is up.
-  const auto knowledge = [](const EndpointView& view) {
-    return view.cluster_id().empty() ? 0 : json_array(view.cluster, "partitions").empty() ? 1 : 2;
-  };
-  const EndpointView& best = *std::ranges::max_element(views, {}, knowledge);
+  const EndpointView& best = views.front();
   const boost::json::object& cluster = best.cluster;
   std::vector<AskedNode> nodes = members_of(context, cluster);
   std::vector<std::thread> threads;
@@ -227,12 +253,28 @@ int look_at_cluster(const Context& context, Answer answer, ClusterPage& page) {
   return kDone;
 }
 
+Answer newest_view(const Context& context, Answer answer) {
+  if (answer.response.status != 200 || context.client.size() == 1) return answer;
+  answer.response.body = boost::json::serialize(
+      views_of_endpoints(context, json_object(answer.response.body), status_timeout(context))
+          .front()
+          .cluster);
+  return answer;
+}
+
+int read_cluster(const Context& context, HttpResponse& response) {
+  if (int status = accept_answer(newest_view(context, ask_for_cluster(context)), response))
+    return status;
+  return refuse_removed({context.client.current(), json_object(response.body)});
+}
+
 int find_endpoints(const Context& context, const std::vector<std::uint64_t>& ids,
                    std::vector<NodeEndpoint>& targets) {
   HttpResponse response;
   if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
   const auto views =
       views_of_endpoints(context, json_object(response.body), status_timeout(context));
+  if (int status = refuse_removed(views.front())) return status;
   for (AskedNode& node : members_of(context, views.front().cluster)) {
     if (!ids.empty() && std::find(ids.begin(), ids.end(), node.id) == ids.end()) continue;
     // Nodes on different machines may all listen at 127.0.0.1:8001: never act on the wrong one.

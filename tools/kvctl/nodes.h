@@ -18,6 +18,12 @@ namespace cairn::tools::ctl {
 [[nodiscard]] Answer ask_for_cluster(const Context& context);
 [[nodiscard]] int look_at_cluster(const Context& context, Answer answer, ClusterPage& page);
 
+/// Replaces an answer to GET /v1/cluster by the newest view that a member among the endpoints has.
+/// The requests that follow go to that member first.
+[[nodiscard]] Answer newest_view(const Context& context, Answer answer);
+/// Gets that view as exchange() would. It fails if only a removed node answers.
+[[nodiscard]] int read_cluster(const Context& context, HttpResponse& response);
+
 /// A node's HTTP address, as the cluster knows it.
 struct NodeEndpoint {
   std::uint64_t id = 0;

@@ -1,5 +1,7 @@
 // These verbs maintain a single node: drain, log-level and compact.
+#include <algorithm>
 #include <chrono>
+#include <set>
 #include <thread>
 
 #include "tools/kvctl/nodes.h"
@@ -15,6 +17,8 @@ using std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kLookAgain{100};
 /// Others take over within an election or two, if they can at all.
 constexpr std::chrono::seconds kHandOverMax{10};
+/// A new leader knows for a moment of no follower that it keeps up.
+constexpr std::chrono::seconds kFollowersKnownWithin{1};
 const HttpRequest kStatusRequest{"GET", "/v1/node", {}, ""};
 
 std::string leads_text(const boost::json::object& status) {
@@ -23,6 +27,48 @@ std::string leads_text(const boost::json::object& status) {
     if (led.is_object())
       out += (out.empty() ? "" : ", ") + printable(json_text(led.get_object(), "id"));
   return out;
+}
+
+/// Names a group that would have no majority without the node, or returns an empty text. Nodes that
+/// are drained already do not count, since they may be stopped at any time.
+std::string group_that_needs(std::uint64_t id, const ClusterPage& page) {
+  std::set<std::uint64_t> staying, absent_newcomers;
+  for (const kv::NodeView& node : page.view.nodes) {
+    const bool is_up = node.state == "up" || node.state == "self";
+    if (is_up && !node.stalled && node.id != id) staying.insert(node.id);
+    if (!is_up && node.membership == "joining") absent_newcomers.insert(node.id);
+  }
+  for (const AskedNode& node : page.nodes)
+    if (json_text(node.status, "draining") == "true") staying.erase(node.id);
+  const auto needs_it = [&](std::vector<kv::ReplicaView> voters) {
+    std::erase_if(voters, [](const kv::ReplicaView& one) { return one.role == "learner"; });
+    const auto left = std::ranges::count_if(voters, [&](const kv::ReplicaView& one) {
+      return staying.contains(one.node) && one.state != "stalled" && one.state != "snapshot";
+    });
+    return std::ranges::contains(voters, id, &kv::ReplicaView::node) &&
+           2 * left <= std::ssize(voters);
+  };
+  for (const kv::PartitionView& partition : page.view.partitions)
+    if (needs_it(partition.replicas)) return "partition " + std::to_string(partition.id);
+  std::vector<kv::ReplicaView> metadata;
+  for (const std::uint64_t node : page.view.metadata_nodes)
+    if (!absent_newcomers.contains(node)) metadata.push_back({.node = node});
+  return needs_it(metadata) ? "the metadata group" : "";
+}
+
+int refuse_if_needed(const Context& context, std::uint64_t id) {
+  for (const auto until = steady_clock::now() + kFollowersKnownWithin;;) {
+    ClusterPage page;
+    if (int status = look_at_cluster(context, page)) return status;
+    const std::string group = group_that_needs(id, page);
+    if (group.empty()) return kDone;
+    if (steady_clock::now() >= until)
+      return fail(kRefused, "writes would stop: without node " + std::to_string(id) + ", " + group +
+                                " has no majority, so the node is left as it is. First bring back "
+                                "the nodes that are down or drained (kvctl status), or stop it "
+                                "without a drain and accept the pause");
+    std::this_thread::sleep_for(kLookAgain);
+  }
 }
 
 /// Until others lead everything, and its connections are closed.
@@ -50,15 +96,16 @@ int drain(const Context& context) {
   const bool undo = context.settings.on("undo");
   HttpRequest request{undo ? "DELETE" : "POST", "/v1/node/drain", {}, ""};
   if (!undo) {
+    if (int status = refuse_if_needed(context, targets[0].id)) return status;
     const auto time = std::chrono::ceil<std::chrono::seconds>(context.settings.duration("time"));
     request.fields = {{"Content-Type", "application/json"}};
     request.body = boost::json::serialize(boost::json::object{{"seconds", time.count()}});
   }
   HttpResponse response;
   if (int status = ask_node(context, targets[0], request, response)) return status;
-  if (!undo)
-    if (int status = await_drained(context, targets[0])) return status;
-  const std::string who = "node " + std::to_string(targets[0].id);
+  const std::string id = std::to_string(targets[0].id), who = "node " + id;
+  if (const int status = undo ? kDone : await_drained(context, targets[0]))
+    return fail(status, who + " stays drained until a restart or kvctl drain " + id + " --undo");
   return print(undo ? who + " takes part again; it gets its partitions back within some seconds\n"
                     : who + " is drained: it leads nothing, and may be stopped\n")
              ? kDone

@@ -7,6 +7,7 @@
 #include "kv/cluster/placement/hash.h"
 #include "kv/command/util/count_text.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/kvctl/nodes.h"
 #include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/status/cluster_page.h"
 #include "tools/lib/status/placement_notes.h"
@@ -86,8 +87,9 @@ std::string reshard_plan_text(const json::object& plan) {
 
 /// Returns the number that a change under way leads to, or 0 if none is known.
 std::uint64_t count_under_way(const Context& context) {
-  const Answer answer = context.client.send_within({"GET", "/v1/cluster", {}, ""},
-                                                   context.settings.duration("timeout") / 4);
+  const Answer answer =
+      newest_view(context, context.client.send_within({"GET", "/v1/cluster", {}, ""},
+                                                      context.settings.duration("timeout") / 4));
   return json_number(json_part(json_object(answer.response.body), "resharding"), "to");
 }
 
@@ -122,7 +124,7 @@ int await_partitions(const Context& context, std::uint64_t count, std::uint64_t 
   std::string told;
   // The view of many partitions is costly, so the pause grows with the time that it took.
   for (auto asked_at = now();; asked_at = now()) {
-    Answer answer = context.client.send({"GET", "/v1/cluster", {}, ""});
+    Answer answer = newest_view(context, context.client.send({"GET", "/v1/cluster", {}, ""}));
     const bool away = answer.kind != Answer::Kind::kResponse || answer.response.status >= 500;
     if (away && now() < heard_at + kReshardSilenceMax) {
       std::this_thread::sleep_for(kReshardPoll);
@@ -175,10 +177,6 @@ int change_partitions(const Context& context) {
         partitions_text(earlier) + " that is in progress");
   const json::object plan = json_object(response.body);
   if (!print(for_people ? reshard_plan_text(plan) : response.body)) return kRefused;
-  if (*count > json_number(plan, "from"))
-    say("note: a fence stops a former holder in another partition only once the new holder has "
-        "used its token there; give a lock and its keys a common {tag}, or read with the fence "
-        "first");
   if (dry_run) return end_with("dry run: nothing is changed");
   if (context.settings.on("detach"))
     return end_with("in progress: kvctl status shows how far it is");

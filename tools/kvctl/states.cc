@@ -7,6 +7,7 @@
 
 #include "kv/command/util/count_text.h"
 #include "tools/kvctl/kvctl.h"
+#include "tools/kvctl/nodes.h"
 #include "tools/lib/settings/flag_makers.h"
 #include "tools/lib/text/json_view.h"
 #include "tools/lib/text/text_table.h"
@@ -61,7 +62,7 @@ int chosen(const Context& context, std::vector<Candidate>& out) {
   if (!node.empty() && !number_of(node))
     return fail(kUsage, "--node: \"" + node + "\" is not a node's id");
   HttpResponse response;
-  if (int status = exchange(context, {"GET", "/v1/cluster", {}, ""}, response)) return status;
+  if (int status = read_cluster(context, response)) return status;
   for (Candidate& one : replicas_of(json_object(response.body), true)) {
     if (!partition.empty() && one.partition != partition) continue;
     if (!node.empty() && std::to_string(one.node) != node) continue;

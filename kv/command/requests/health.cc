@@ -21,6 +21,8 @@ constexpr std::chrono::seconds kClockOffsetMax{1};
 constexpr double kDiskShareMin = 0.1;
 constexpr std::uint64_t kDiskRoomMin = 4ull << 30;
 constexpr std::size_t kPartitionsNamed = 8;
+constexpr const char* kRemoved =
+    "this node was removed from the cluster: stop it, and ask a member";
 
 std::string node_name(std::uint64_t id) {
   return "node " + std::to_string(id);
@@ -475,6 +477,7 @@ class Assessment {
 
 Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
               const std::map<std::uint64_t, std::string>& errors) {
+  if (is_of_removed_node(cluster)) return {{{Severity::kFailure, Topic::kNode, kRemoved}}, {}, -1};
   return Assessment(cluster, statuses, errors).all();
 }
 

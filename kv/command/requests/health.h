@@ -3,6 +3,7 @@
 // have asked.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -80,6 +81,13 @@ struct Report {
 /// `errors` says by node why others did not reply. The rest comes from `cluster`, one node's view.
 [[nodiscard]] Report assess(const ClusterView& cluster, std::span<const NodeStatus> statuses,
                             const std::map<std::uint64_t, std::string>& errors = {});
+
+/// Says whether the view is that of a node that was removed, which hears of its cluster no more.
+[[nodiscard]] inline bool is_of_removed_node(const ClusterView& cluster) {
+  return std::ranges::any_of(cluster.nodes, [](const NodeView& node) {
+    return node.state == "self" && node.membership == "removed";
+  });
+}
 
 /// Says whether a node has not opened its data, so that its status has no figures of them.
 [[nodiscard]] inline bool lacks_data(const NodeStatus& status) {

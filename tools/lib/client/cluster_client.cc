@@ -60,6 +60,12 @@ Problem parse_problem(const HttpResponse& response) {
   return problem;
 }
 
+bool has_lost_snapshot(const std::string& target, const Answer& answer) {
+  return target.contains("&cursor=") && !target.contains("&revision=") &&
+         !target.contains("&at=") && answer.response.status >= 400 &&
+         parse_problem(answer.response).code == "compacted";
+}
+
 std::string random_idempotency_key() {
   std::random_device device;
   std::array<char, 9> part{};
@@ -86,6 +92,11 @@ std::vector<Endpoint> ClusterClient::endpoints() const {
   all.reserve(clients_.size());
   for (const auto& client : clients_) all.push_back(client->endpoint());
   return all;
+}
+
+void ClusterClient::prefer(const Endpoint& endpoint) {
+  for (std::size_t i = 0; i < clients_.size(); ++i)
+    if (clients_[i]->endpoint().url() == endpoint.url()) current_ = i;
 }
 
 std::optional<HttpResponse> ClusterClient::take_late_answer(const HttpClient* busy) {

@@ -35,6 +35,9 @@ struct Answer {
   bool timed_out = false;  // `error` is about a node that took the connection and did not answer
 };
 
+/// Says whether a later page of a list of the present was refused because its snapshot is lost.
+[[nodiscard]] bool has_lost_snapshot(const std::string& target, const Answer& answer);
+
 struct DownloadFailure {
   std::string text;
   bool unreachable = false;  // no node has answered at all
@@ -64,6 +67,8 @@ class ClusterClient {
   [[nodiscard]] std::vector<Endpoint> endpoints() const;
   /// The endpoint that answered last.
   [[nodiscard]] const Endpoint& current() const { return clients_[current_]->endpoint(); }
+  /// Sends the next request to this one of endpoints() first.
+  void prefer(const Endpoint& endpoint);
 
  private:
   /// One try on the current endpoint. True: the answer stands.

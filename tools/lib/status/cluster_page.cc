@@ -87,7 +87,7 @@ bool has_cluster(const ClusterPage& page) {
   return page.cluster_id.find_first_not_of('0') != std::string::npos;
 }
 
-/// Says whether the page is that of a member that takes no part in its cluster at present.
+/// Says whether the page is that of a node that takes no part in its cluster at present.
 bool is_from_outside(const ClusterPage& page) {
   return has_cluster(page) && page.partitions == 0;
 }
@@ -102,7 +102,8 @@ ClusterPage make_cluster_page(const json::object& cluster, std::vector<AskedNode
   kv::health::Report report = kv::health::assess(view, statuses_of(nodes), errors);
   ClusterPage page;
   page.cluster_id = view.cluster_id;
-  page.partitions = view.partitions.size();
+  page.view = view;
+  page.partitions = kv::health::is_of_removed_node(view) ? 0 : view.partitions.size();
   page.nodes = std::move(nodes);
   if (is_from_outside(page))
     for (AskedNode& node : page.nodes)

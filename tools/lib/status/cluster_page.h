@@ -33,6 +33,7 @@ struct ClusterPage {
   std::uint64_t oldest_undecided_ms = 0;
   std::optional<std::uint64_t> zone_failures_tolerated;  // if there are zones
   boost::json::value resharding;                         // as in /v1/cluster
+  kv::ClusterView view;
 
   [[nodiscard]] bool healthy() const { return problems.empty(); }
 };
