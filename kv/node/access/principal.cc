@@ -98,9 +98,9 @@ std::optional<Error> refuse_auth_status(AuthStatus status) {
 std::optional<Error> refuse_stranger(const Caller& who) {
   if (!who.is_stranger()) return std::nullopt;
   return Error(Errc::kForbidden,
-               "access control is off, so this node serves only its own machine: run kvctl auth "
-               "init there and show a token, or show a client certificate, or start the node with "
-               "--insecure if you trust the network");
+               "access control is off, so this node serves only its own machine, and in a "
+               "container only loopback: run kvctl auth init there and show a token, or show a "
+               "client certificate, or start the node with --insecure if you trust the network");
 }
 
 }  // namespace cairn::kv

@@ -17,6 +17,7 @@ from own_network import OwnNetwork, ip
 HERE = "192.0.2.1"
 NEXT_STEP = "run kvctl auth init"
 TOKEN = "cairn_" + "7" * 64
+IN_CONTAINER = any(map(os.path.exists, ("/run/.containerenv", "/.dockerenv")))
 
 
 def setUpModule():
@@ -46,11 +47,12 @@ class OpenNode:
             command += ["--client", f"{HERE}:{self.native}"]
         process = case.enterContext(subprocess.Popen(command))
         case.addCleanup(process.kill)
-        wait_until(lambda: self.kvctl("put", "k", "hunter2").returncode == 0, 20, "a first put")
+        wait_until(lambda: self.kvctl("put", "k", "hunter2", host="127.0.0.1").returncode == 0, 20,
+                   "a first put")
 
-    def kvctl(self, *words):
+    def kvctl(self, *words, host=HERE):
         scheme = "https" if self.tls else "http"
-        return run("kvctl", "--endpoints", f"{scheme}://{HERE}:{self.http}", *self.trust, *words)
+        return run("kvctl", "--endpoints", f"{scheme}://{host}:{self.http}", *self.trust, *words)
 
     def ask(self, target, port=None, body=None, user=None, token=None, source=None):
         terms = {"timeout": 10 * PATIENCE, "source_address": source and (source, 0)}
@@ -106,13 +108,25 @@ class Strangers(Case):
         for probe in ("/livez", "/readyz", "/health", "/leaderz"):
             self.assertEqual(self.there(node.ask, probe)[0], 200)
 
-        token = node.kvctl("auth", "init").stdout.strip()
+        token = node.kvctl("auth", "init", host="127.0.0.1").stdout.strip()
         self.assert_served(self.there(node.reads, token=token))
         disabled = self.there(node.kvctl, "--token", token, "auth", "disable")
         self.assertEqual(disabled.returncode, 0, disabled.stderr)
         self.assertIn("nodes refuse other machines", disabled.stderr)
         self.assert_refused(self.there(node.reads, token=token))
 
+    def test_in_a_container_only_loopback_is_served(self):
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/run"], check=True)  # of this namespace
+        self.addCleanup(subprocess.run, ["umount", "/run"], check=True)
+        pathlib.Path("/run/.containerenv").touch()
+        node = OpenNode(self)
+        self.assert_refused(node.reads(source=HERE))  # as rootless podman forwards a port
+        self.assertEqual(node.ask("/readyz", source=HERE)[0], 200)
+        self.assert_served(node.reads(source="127.0.0.9"))
+        for words in (("health", "--live"), ("status", "--wait")):
+            self.assertEqual(node.kvctl(*words, host="127.0.0.1").returncode, 0)
+
+    @unittest.skipIf(IN_CONTAINER, "a container trusts only loopback")
     def test_each_address_of_the_machine_is_served_but_no_other_that_it_could_bind(self):
         ip("address add 192.0.2.5/24 dev cable")
         ip("address add 198.51.100.1/32 dev cable")
@@ -131,9 +145,9 @@ class Strangers(Case):
         self.assert_refused(self.there(node.reads))
         self.assertIn(NEXT_STEP, self.there(node.put_natively).stderr)
         self.assert_served(self.there(node.reads, user="ours/ada"))
-        for ran in (node.put_natively(),
-                    self.there(node.put_natively, "--cert", path("ours/ada.pem"))):
-            self.assertEqual(ran.returncode, 0, ran.stderr)
+        ran = self.there(node.put_natively, "--cert", path("ours/ada.pem"))
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+        self.assertEqual(NEXT_STEP in node.put_natively().stderr, IN_CONTAINER)
 
     def test_insecure_lets_everybody_in(self):
         node = OpenNode(self, *tls_flags(1), "--insecure")
@@ -189,7 +203,7 @@ class ClearText(Case):
                 words = super().command()
                 if self.id == 2:
                     words[words.index("--http") + 1] = f"{HERE}:{self.http_port}"
-                    words += [*tls_flags(2), "--peer-tls-mode", "allow"]
+                    words += [*tls_flags(2), "--peer-tls-mode", "allow", "--insecure"]
                 return words
         cluster = Cluster(size=0)
         self.addCleanup(cluster.__exit__, None, None, None)
