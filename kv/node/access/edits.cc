@@ -1,6 +1,7 @@
 #include "kv/node/access/edits.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <map>
@@ -64,19 +65,37 @@ TokenInfo token_info(const Policy& policy, const StoredToken& token) {
           .revoked = token.revoked};
 }
 
-/// Adds or takes away rights, and leaves one grant for each prefix that has any.
-void merge_grants(std::vector<Grant>& grants, const std::vector<Grant>& asked, bool on) {
+constexpr std::array kRights{&Grant::read, &Grant::write, &Grant::lease, &Grant::admin,
+                             &Grant::backup};
+
+/// Adds rights, and leaves one grant for each prefix.
+void add_rights(std::vector<Grant>& grants, const std::vector<Grant>& asked) {
   std::map<std::string, Grant> by_prefix;
   for (const Grant& grant : grants) by_prefix.emplace(grant.prefix, grant);
   for (const Grant& change : asked) {
     Grant& grant = by_prefix.try_emplace(change.prefix, Grant{change.prefix}).first->second;
-    for (bool Grant::*right :
-         {&Grant::read, &Grant::write, &Grant::lease, &Grant::admin, &Grant::backup})
-      if (change.*right) grant.*right = on;
+    for (bool Grant::*right : kRights) grant.*right |= change.*right;
   }
   grants.clear();
-  for (auto& [prefix, grant] : by_prefix)
-    if (grant != Grant{prefix}) grants.push_back(std::move(grant));
+  for (auto& [prefix, grant] : by_prefix) grants.push_back(std::move(grant));
+}
+
+/// Takes rights from the grants at or below their prefixes. A role has no exceptions, so a right on
+/// a shorter prefix would stay in force, and is an error.
+std::optional<Error> take_rights(std::vector<Grant>& grants, const std::vector<Grant>& asked) {
+  for (const Grant& taken : asked)
+    for (Grant& grant : grants)
+      for (bool Grant::*right : kRights)
+        if (taken.*right && grant.prefix.starts_with(taken.prefix)) grant.*right = false;
+  std::erase_if(grants, [](const Grant& grant) { return grant == Grant{grant.prefix}; });
+  for (const Grant& taken : asked)
+    for (const Grant& grant : grants)
+      for (bool Grant::*right : kRights)
+        if (taken.*right && grant.*right && taken.prefix.starts_with(grant.prefix))
+          return bad_auth_request("the role would keep the right by its grant on '" + grant.prefix +
+                                  "', so nothing was revoked: revoke the right on that prefix, "
+                                  "and grant it on those that the role still needs");
+  return std::nullopt;
 }
 
 std::size_t policy_bytes(const PolicyRecords& records) {
@@ -226,7 +245,10 @@ class PolicyEdit {
     if (!replaces && !policy_.roles.contains(asked_.name)) return no_such("role", asked_.name);
     std::vector<Grant>& grants = policy_.roles[asked_.name];
     if (replaces) grants.clear();
-    merge_grants(grants, asked_.grants, asked_.action != AuthAction::kRevoke);
+    if (asked_.action != AuthAction::kRevoke)
+      add_rights(grants, asked_.grants);
+    else if (auto refused = take_rights(grants, asked_.grants))
+      return refused;
     if (grants.size() > kGrantsOfRoleMax)
       return Error(Errc::kTooLarge, "a role has rights on at most 1024 prefixes");
     reply_.roles = {{asked_.name, grants}};
@@ -234,7 +256,7 @@ class PolicyEdit {
   }
 
   std::optional<Error> create_token(const User& user, std::chrono::milliseconds usual_ttl) {
-    const std::chrono::milliseconds ttl = asked_.ttl.count() == 0 ? usual_ttl : asked_.ttl;
+    const Ttl ttl = asked_.ttl.count() == 0 ? Ttl(usual_ttl) : asked_.ttl;
     if (ttl < std::chrono::seconds{1} || ttl > kTokenTtlMax)
       return bad_auth_request("a token's ttl must be from 1 second to 3650 days");
     if (asked_.note.size() > kTokenNoteBytesMax)

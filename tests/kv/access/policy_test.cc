@@ -148,12 +148,26 @@ TEST(PolicyEdits, RefuseBadInput_WithoutRepeatingIt) {
               refused("too_large", "2 MiB"));
 }
 
+TEST(PolicyEdits, ARevocationEndsTheRightBelowItsPrefix_OrChangesNothing) {
+  Drafts drafts;
+  const auto role = [&](AuthAction action, std::vector<Grant> grants) {
+    return drafts.edit({.action = action, .name = "r", .grants = std::move(grants)});
+  };
+  role(AuthAction::kPutRole, {on("a/", "r"), on("a/b/", "rw"), on("a/b/c", "r"), on("b/", "r")})
+      .value();
+  const std::uint64_t revision = drafts.policy.revision;
+  EXPECT_THAT(told(role(AuthAction::kRevoke, {on("a/b/", "rw")})), refused("bad_request", "'a/'"));
+  EXPECT_EQ(drafts.policy.revision, revision);
+  EXPECT_THAT(role(AuthAction::kRevoke, {on("a/b/", "r"), on("a", "r")}).value().roles.at(0).grants,
+              testing::ElementsAre(on("a/b/", "w"), on("b/", "r")));
+}
+
 TEST(PolicyEdits, GrantAndRevokeChangeOneRightAtATime) {
   Drafts drafts;
   const auto role = [&](AuthAction action, const Grant& grant) {
     return drafts.edit({.action = action, .name = "r", .grants = {grant}}).value();
   };
-  EXPECT_THAT(role(AuthAction::kRevoke, on("a/", "wl")).roles.at(0).grants,
+  EXPECT_THAT(role(AuthAction::kRevoke, on("a/", "w")).roles.at(0).grants,
               testing::ElementsAre(on("", "l"), on("a/", "r")));
   EXPECT_THAT(role(AuthAction::kRevoke, on("", "l")).roles.at(0).grants,
               testing::ElementsAre(on("a/", "r")));
