@@ -62,6 +62,8 @@ class Keys:
         self.assertEqual(self.fails(cairn.BadRequestError, client.add, "k").code, "not_a_number")
         self.fails(cairn.BadRequestError, client.put, "", "v")
         self.fails(cairn.BadRequestError, client.put, "k", "v", ttl=0)
+        self.fails(cairn.BadRequestError, client.add, "n", ttl=0)
+        self.fails(cairn.BadRequestError, client.transact, lambda t: t.put("k", "v", ttl=0))
         self.fails(cairn.BadRequestError, client.watch, "a", key="b")
         self.fails(cairn.TooLargeError, client.put, "k", bytes((1 << 20) + 1))
         self.fails(cairn.TooLargeError, client.get, "k" * 5000)
@@ -115,6 +117,20 @@ class Keys:
         with self.assertRaises(cairn.CompactedError):
             keys(client.list(""))
         self.assertEqual(keys(client.list("", allow_changes=True)), ["a", "b"])
+
+    def test_ChangesAreAllowedOnlyAfterARefusal_AndADeleteHasALimit(self):
+        first, last = ((200, json.dumps({"items": [wire_item(key, 5)], "next": to, "revision": 5}))
+                       for key, to in (("a", "c"), ("b", None)))
+        lost = (410, '{"code":"compacted","retryable":false}')
+        node = self.enterContext(
+            ScriptedNode(first, lost, first, lost, last, (200, '{"deleted":0,"next":null}')))
+        client = self.connect(node.url)
+        with self.assertRaises(cairn.CompactedError):
+            keys(client.list(""))
+        self.assertEqual(keys(client.list("", allow_changes=True)), ["a", "b"])
+        self.assertEqual(["allow_changes" in line for line in node.requests], [False] * 4 + [True])
+        client.delete_prefix("p/")
+        self.assertIn("limit=1000", node.requests[-1])
 
     def test_AnEmptyPrefix_IsDeletedOnlyWithAll(self):
         self.client.put("kept", "v")

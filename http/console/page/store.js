@@ -27,11 +27,12 @@ export const itemOf = json => ({
   expires: json.ttl === undefined ? undefined : Date.now() + 1000 * json.ttl,
 });
 
-/** @param {Query} query @param {AbortSignal} signal */
+/** A later page may be of a newer revision, unless the query names one.
+ * @param {Query} query @param {AbortSignal} signal */
 export async function list(query, signal) {
   const page = /** @type {{items: JsonItem[], next: string | null, revision: number,
     filtered?: boolean, prefixes?: string[], prefixes_base64?: string[]}} */ (
-    await request("v1/kv", { query, signal }));
+    await request("v1/kv", { query: { ...query, allow_changes: true }, signal }));
   const prefixes = [...(page.prefixes ?? []).map(fromText),
     ...(page.prefixes_base64 ?? []).map(prefix => atob(prefix))];
   return { ...page, items: page.items.map(itemOf), prefixes };
@@ -53,7 +54,7 @@ export const rangeOfKey = key => ({ start: key, end: `${key}\0` });
 export async function get(key, signal, revision) {
   // A browser resolves these two in a path, however they are escaped.
   if (key === "." || key === "..") {
-    return (await list({ ...rangeOfKey(key), revision }, signal)).items[0] ?? null;
+    return (await list({ ...rangeOfKey(key), revision, limit: 1 }, signal)).items[0] ?? null;
   }
   try {
     const path = `v1/kv/${percentEncode(key)}`;

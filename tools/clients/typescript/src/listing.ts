@@ -1,4 +1,4 @@
-import type { Cluster, Request } from "./cluster.js";
+import type { Cluster, Query, Request } from "./cluster.js";
 import { CompactedError } from "./errors.js";
 import { fromBinary, type Item, itemOf, toBinary, toKey, type WireItem } from "./wire.js";
 
@@ -35,7 +35,7 @@ export class Listing implements AsyncIterable<Item> {
     this.prefixes = [];
     for (let left = this.limit; left > 0;) {
       const query = { ...this.request.query, limit: Math.min(left, this.pageSize), cursor };
-      const page: WirePage = await this.cluster.ask({ ...this.request, query });
+      const page = await this.#ask(query);
       if (cursor !== undefined && page.revision !== this.revision && !this.allowChanges) {
         throw new CompactedError("the cluster no longer keeps the moment that this list reads: " +
           "start again, or set allowChanges");
@@ -50,6 +50,17 @@ export class Listing implements AsyncIterable<Item> {
       if (page.next === null) return;
       cursor = page.next;
       left -= page.items.length + folders.length;
+    }
+  }
+
+  /** Nodes of 0.10.0 allow changes unasked and refuse the parameter, so it follows a refusal. */
+  async #ask(query: Query): Promise<WirePage> {
+    try {
+      return await this.cluster.ask({ ...this.request, query });
+    } catch (error) {
+      const mayGoOn = this.allowChanges && query.cursor !== undefined && !query.revision;
+      if (!(error instanceof CompactedError && mayGoOn)) throw error;
+      return this.cluster.ask({ ...this.request, query: { ...query, allow_changes: "true" } });
     }
   }
 

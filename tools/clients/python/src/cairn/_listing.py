@@ -37,7 +37,14 @@ class AsyncListing:
         while left is None or left > 0:
             size = self._page_size if left is None else min(left, self._page_size)
             query = {**self._request.query, "limit": size, "cursor": cursor}
-            page = await self._cluster.ask(replace(self._request, query=query))
+            try:
+                page = await self._cluster.ask(replace(self._request, query=query))
+            except CompactedError:
+                if not (cursor and self._allow_changes) or query.get("revision"):
+                    raise
+                # Nodes of 0.10.0 go on unasked, and refuse the parameter.
+                query["allow_changes"] = "true"
+                page = await self._cluster.ask(replace(self._request, query=query))
             if cursor and page["revision"] != self.revision and not self._allow_changes:
                 raise CompactedError("the cluster no longer keeps the moment that this list "
                                      "reads: start again, or pass allow_changes=True")
