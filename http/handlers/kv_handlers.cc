@@ -178,14 +178,14 @@ void list(HandlerContext& context, Call&& call, Responder&& respond) {
   options.prefix = params.text("prefix").value_or("");
   options.start = params.text("start").value_or("");
   options.end = params.text("end").value_or("");
-  options.limit = params.number("limit", context.options.list_limit_default);
+  params.page(options, context.options.list_limit_default);
+  options.allow_changes = params.flag("allow_changes");
   options.delimiter = params.text("delimiter").value_or("");
   options.reverse = params.flag("reverse");
   options.keys_only = params.flag("keys_only");
   options.count_only = params.flag("count_only");
   options.read = params.read_options([&] { return context.backend.date_ms(); });
   options.read.explain = call.explain;
-  options.cursor = params.cursor();
   if (auto complaint = params.complaint()) {
     return answer_bad_request(call, std::move(*complaint), respond);
   }
@@ -216,20 +216,19 @@ struct PrefixDeleteShape : kv::FieldListOf<kv::RemovePrefixResult> {
 void delete_prefix(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::RemovePrefixOptions options;
-  options.limit = params.number("limit", context.options.remove_limit_default);
+  params.page(options, context.options.remove_limit_default);
   options.idempotency_key = params.idempotency_key();
   options.fence = params.fence();
-  options.start = params.text("start").value_or("");
-  options.end = params.text("end").value_or("");
-  // A script's unset variable must not widen the delete, and so an empty `all` does not count.
-  if (params.text("prefix") == "" && (!params.flag("all") || params.text("all") == ""))
+  if (const auto start = params.text("start")) options.start = *start;
+  if (const auto end = params.text("end")) options.end = *end;
+  // A script's unset variable must not widen the delete.
+  if (params.text("prefix") == "" && !params.allows_all_keys())
     return answer_bad_request(call, "prefix is empty: add all=true if you mean all keys", respond);
   if (params.text("start") == "")
     return answer_bad_request(call, "start is empty: leave it out to set no bound", respond);
   if (params.text("end") == "")
     return answer_bad_request(call, "end is empty: leave it out to delete all the rest", respond);
   options.explain = call.explain;
-  options.cursor = params.cursor();
   context.backend.remove_prefix(
       std::string(params.text("prefix").value_or("")), std::move(options),
       [respond, keyed = call.has_idempotency_key](kv::Result<kv::RemovePrefixResult> result) {
@@ -313,8 +312,10 @@ constexpr Parameter kDeletedPrefix{.name = "prefix",
                                    .type = Type::kText,
                                    .help = "An empty one needs `all`.",
                                    .missing = "the parameter prefix is missing"};
-constexpr Parameter kAll{
-    .name = "all", .type = Type::kFlag, .help = "all=true lets an empty prefix mean all keys."};
+constexpr Parameter kAllowChanges{
+    .name = "allow_changes",
+    .type = Type::kFlag,
+    .help = "If the snapshot of the page before is lost, go on from a newer one."};
 }  // namespace of_keys
 
 }  // namespace
@@ -369,10 +370,10 @@ std::vector<Route> kv_routes() {
        .handler = list,
        .parameters = {kPrefix, kStart, kEnd, kLimit, kCursor, kReverse, kKeysOnly, kCountOnly,
                       kConsistency, kMaxAge, kRevision, kAt, kMinRevision, kFence, kAnyTag,
-                      kDelimiter},
+                      kDelimiter, kAllowChanges},
        .body = {RouteBody::Kind::kRefused},
-       .answers = {{"One page, or the count.", schema_as<PageShape>}},
-       .errors = {Code::kCompacted}},
+       .answers = {{"The whole list, one page, or the count.", schema_as<PageShape>}},
+       .errors = {Code::kCompacted, Code::kTooLarge}},
       {.method = Method::kDelete,
        .path = "/v1/kv",
        .id = "deletePrefix",

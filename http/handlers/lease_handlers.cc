@@ -51,8 +51,8 @@ struct InspectedLease : kv::FieldListOf<kv::Lease> {
 
 void list_leases(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
-  kv::LeaseListRequest request{.limit = params.number("limit", context.options.list_limit_default),
-                               .cursor = params.cursor()};
+  kv::LeaseListRequest request;
+  params.page(request, context.options.list_limit_default);
   serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::LeaseList>);
 }
 

@@ -157,8 +157,7 @@ void list_locks(HandlerContext& context, Call&& call, Responder&& respond) {
   Params params(call.query, call.fields);
   kv::LockListRequest request;
   request.prefix = params.text("prefix").value_or("");
-  request.limit = params.number("limit", context.options.list_limit_default);
-  request.cursor = params.cursor();
+  params.page(request, context.options.list_limit_default);
   serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::LockList>);
 }
 

@@ -15,9 +15,11 @@ using QuotaAction = kv::QuotaRequest::Action;
 
 template <QuotaAction Action>
 void serve_quotas(HandlerContext& context, Call&& call, Responder&& respond) {
-  const Params params(call.query, call.fields);
+  Params params(call.query, call.fields);
   kv::QuotaRequest request{.action = Action,
                            .prefix = std::string(params.text("prefix").value_or(""))};
+  if (Action != QuotaAction::kList && request.prefix.empty() && !params.allows_all_keys())
+    return answer_bad_request(call, "prefix is empty: add all=true if you mean all keys", respond);
   if (Action == QuotaAction::kSet && !read_body(call, request, respond)) return;
   serve(context.backend, call, std::move(request), std::move(respond), json_of<kv::Quotas>);
 }
@@ -26,11 +28,10 @@ void serve_quotas(HandlerContext& context, Call&& call, Responder&& respond) {
 
 std::vector<Route> quota_routes() {
   using namespace parameter;
-  constexpr Parameter kBounded{
-      .name = "prefix",
-      .type = Type::kText,
-      .help = "An empty one means all keys.",
-      .missing = "the parameter \"prefix\" is missing; an empty one means all keys"};
+  constexpr Parameter kBounded{.name = "prefix",
+                               .type = Type::kText,
+                               .help = "An empty one needs `all`.",
+                               .missing = "the parameter \"prefix\" is missing"};
   return {
       {.method = Method::kGet,
        .path = "/v1/quotas",
@@ -48,7 +49,7 @@ std::vector<Route> quota_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = serve_quotas<QuotaAction::kSet>,
-       .parameters = {kBounded},
+       .parameters = {kBounded, kAll},
        .body = body_of<kv::QuotaRequest>(),
        .answers = {{"The quota is in force.", schema_of<kv::Quotas>}},
        .errors = {Code::kTxnConflict}},
@@ -59,7 +60,7 @@ std::vector<Route> quota_routes() {
        .guard = Guard::kStore,
        .access = Access::kWriteMany,
        .handler = serve_quotas<QuotaAction::kRemove>,
-       .parameters = {kBounded},
+       .parameters = {kBounded, kAll},
        .answers = {{"The limits that it had, if any.", schema_of<kv::Quotas>}},
        .errors = {Code::kTxnConflict}},
   };

@@ -33,7 +33,11 @@ inline constexpr Parameter kStart{
 inline constexpr Parameter kEnd{
     .name = "end", .type = Type::kText, .help = "The range ends before this key."};
 inline constexpr Parameter kLimit{
-    .name = "limit", .type = Type::kPageSize, .help = "The most entries that this answer covers."};
+    .name = "limit",
+    .type = Type::kPageSize,
+    .help = "The most entries that this answer covers. Without it and a cursor, it covers all."};
+inline constexpr Parameter kAll{
+    .name = "all", .type = Type::kFlag, .help = "all=true lets an empty prefix mean all keys."};
 inline constexpr Parameter kCursor{
     .name = "cursor", .type = Type::kCursor, .help = "`next` of the answer before."};
 inline constexpr Parameter kPrevious{
@@ -86,6 +90,14 @@ class Params {
   std::chrono::milliseconds wait_for_change();
   /// Reads ?cursor= of a list, which is the store's in base64url. It is empty if it is absent.
   std::string cursor();
+  /// Reads ?limit= and ?cursor= into a request. Without both it asks for everything, and with only
+  /// a cursor for `usual` entries.
+  void page(auto& request, std::uint32_t usual) {
+    if (text("cursor")) request.cursor = cursor();
+    if (text("cursor") || text("limit")) request.limit = number("limit", usual);
+  }
+  /// Says whether ?all= allows an empty prefix. An unset variable leaves it empty, which does not.
+  bool allows_all_keys() { return flag("all") && text("all") != ""; }
   /// Reads If-Fence.
   std::optional<kv::Fence> fence();
   /// Reads the consistency, the moment to read at, Cairn-Min-Revision and If-Fence.

@@ -1,5 +1,7 @@
 #include "http/server/store_backend.h"
 
+#include <functional>
+
 #include "cairn/kv/driver.h"
 #include "kv/command/requests/traits.h"
 #include "kv/store/host/io_thread.h"
@@ -9,21 +11,11 @@ namespace {
 
 using kv::Answering;
 
-template <class Method>
-kv::Store& owner_of(Method /*method*/, kv::Store& store) {
-  return store;
-}
-template <class Function>
-kv::Driver& owner_of(Function kv::Driver::* /*method*/, kv::Store& store) {
-  return *store.driver();
-}
-
-/// Returns what calls `(store.*method)(arguments..., callback)`, once. The method may also be one
-/// of the store's driver.
+/// Returns what calls `std::invoke(method, store, arguments..., callback)`, once.
 template <class Method, class... Arguments>
 auto with(Method method, Arguments... arguments) {
   return [method, ... kept = std::move(arguments)](kv::Store& store, auto callback) mutable {
-    (owner_of(method, store).*method)(std::move(kept)..., std::move(callback));
+    std::invoke(method, store, std::move(kept)..., std::move(callback));
   };
 }
 
@@ -93,7 +85,7 @@ class ThreadBackend final : public StoreBackend {
     const std::size_t bytes = prefix.size();
     call<kv::RemovePrefixResult>(
         bytes, std::move(done), Answering::kAlways,
-        with(&kv::Driver::remove_prefix, std::move(prefix), std::move(options)));
+        with(&kv::calls::serve_remove_prefix, std::move(prefix), std::move(options)));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
     lengthen(options.timeout);
@@ -113,7 +105,7 @@ class ThreadBackend final : public StoreBackend {
     if (auto* events = std::get_if<kv::EventsRequest>(&request); events != nullptr && events->take)
       thread_.relay_events(*events, done);
     call<kv::Reply>(bytes, std::move(done), writes ? Answering::kAlways : Answering::kIfRoom,
-                    with(&kv::Driver::request, std::move(request)));
+                    with(&kv::calls::serve_request, std::move(request)));
   }
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {
     using Backup = std::shared_ptr<kv::BackupStream>;

@@ -10,11 +10,10 @@
 #include "cairn/kv/driver.h"
 #include "cairn/kv/store.h"
 #include "http/handlers/backend.h"
+#include "kv/key_value/server_calls.h"
 
 namespace cairn::http {
 
-/// Prefix deletes and requests go straight to the store's driver, because HTTP has rules of its own
-/// for an empty prefix and for a list without a limit.
 class StoreBackend : public Backend {
  public:
   /// `store` outlives the server that uses this.
@@ -69,7 +68,7 @@ class StoreBackend : public Backend {
   void remove_prefix(std::string prefix, kv::RemovePrefixOptions options,
                      kv::Callback<kv::RemovePrefixResult> done) override {
     lengthen(options.timeout);
-    store_.driver()->remove_prefix(std::move(prefix), std::move(options), std::move(done));
+    kv::calls::serve_remove_prefix(store_, std::move(prefix), std::move(options), std::move(done));
   }
   void get(std::string key, kv::ReadOptions options, kv::Callback<kv::ReadResult> done) override {
     lengthen(options.timeout);
@@ -81,7 +80,7 @@ class StoreBackend : public Backend {
   }
   void request(kv::Request request, kv::Callback<kv::Reply> done) override {
     lengthen(request);
-    store_.driver()->request(std::move(request), std::move(done));
+    kv::calls::serve_request(store_, std::move(request), std::move(done));
   }
   std::size_t operations_max() const override { return store_.options().batch_operations_max; }
   void backup(kv::Callback<std::shared_ptr<kv::BackupStream>> done) override {

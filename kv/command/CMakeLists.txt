@@ -20,6 +20,7 @@ cairn_library(kv_command
   codec/history_command.cc
   codec/holdings.cc
   codec/lease_command.cc
+  codec/list_cursor.cc
   codec/message.cc
   codec/moved.cc
   util/range.cc

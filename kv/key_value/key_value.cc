@@ -14,7 +14,6 @@
 
 #include "cairn/kv/driver.h"
 #include "kv/key_value/waiting.h"
-#include "kv/key_value/whole_list.h"
 
 namespace cairn::kv {
 namespace {
@@ -82,7 +81,6 @@ struct PageWalk {
   ScanOptions options;
   std::function<bool(const Visited&)> visit;
   std::uint64_t visited = 0;
-  Revision moment = 0;  // the last page's revision; 0 if its items were read on the caller's thread
 
   [[nodiscard]] std::optional<Error> refusal() const {
     if (options.count_only) return Error(Errc::kBadRequest, "count_only has no items: use scan()");
@@ -93,16 +91,8 @@ struct PageWalk {
     return std::nullopt;
   }
 
-  /// Refuses a page from another snapshot if the scan must read a single snapshot. Items do not
-  /// carry their page's revision, so their visitor could not notice the change.
-  [[nodiscard]] std::optional<Error> refusal_of(const ScanResult& page) const {
-    if (!std::is_same_v<Visited, Item> || visited == 0) return std::nullopt;
-    return calls::refuse_other_moment(options, moment, page);
-  }
-
   /// Visits a page or its items, and says whether another page is wanted.
   bool take(ScanResult& page) {
-    moment = page.revision;
     const auto goes_on = [this](const Visited& one) {
       ++visited;
       return visit(one);
@@ -130,7 +120,6 @@ Result<std::uint64_t> walk_pages(const KeyValue& kv, ScanOptions options,
   for (;;) {
     Result<ScanResult> page = kv.scan(walk.options);
     if (!page) return page.error();
-    if (auto refused = walk.refusal_of(*page)) return std::move(*refused);
     if (!walk.take(*page)) return walk.visited;
   }
 }
@@ -145,7 +134,6 @@ void walk_on(const KeyValue& kv, const std::shared_ptr<AsyncPageWalk<Visited>>& 
   if (auto refused = walk->refusal()) return walk->done(std::move(*refused));
   kv.async_scan(walk->options, [kv, walk](Result<ScanResult> page) {
     if (!page) return walk->done(page.error());
-    if (auto refused = walk->refusal_of(*page)) return walk->done(std::move(*refused));
     bool more = false;
     const Result<void> ran = calls::guarded([&] { more = walk->take(*page); });
     if (!ran) return walk->done(ran.error());
@@ -187,13 +175,13 @@ Result<BatchResult> KeyValue::write(const WriteBatch& batch, WriteOptions option
   });
 }
 
-Result<std::optional<Item>> KeyValue::get(StringViewArg key, ReadOptions options) const {
-  Result<ReadResult> found = read(key, std::move(options));
+StrictResult<std::optional<Item>> KeyValue::get(StringViewArg key, ReadOptions options) const {
+  auto found = read(key, std::move(options));
   if (!found) return found.error();
   return std::move(found->item);
 }
 
-Result<ReadResult> KeyValue::read(StringViewArg key, ReadOptions options) const {
+StrictResult<ReadResult> KeyValue::read(StringViewArg key, ReadOptions options) const {
   if (auto found = driver_->try_get(key, options)) return std::move(*found);
   return wait_for<ReadResult>(*driver_, [&](Callback<ReadResult>&& done) {
     driver_->get(std::string(key), std::move(options), std::move(done));
@@ -299,7 +287,7 @@ void KeyValue::async_compact(Callback<CompactResult> done) {
 // request needs no line here, because ask() takes it.
 // NOLINTBEGIN(bugprone-macro-parentheses)
 #define CAIRN_CALL(Answer, name, Parameter, ...)                    \
-  Result<Answer> KeyValue::name(Parameter x) {                      \
+  detail::ResultFor<Answer> KeyValue::name(Parameter x) {           \
     return ask(__VA_ARGS__);                                        \
   }                                                                 \
   void KeyValue::async_##name(Parameter x, Callback<Answer> done) { \

@@ -7,6 +7,8 @@
 
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/stoppable_calls.h"
+#include "kv/command/codec/bounds.h"
+#include "kv/key_value/server_calls.h"
 #include "kv/key_value/waiting.h"
 #include "kv/key_value/whole_list.h"
 
@@ -34,6 +36,7 @@ class PrefixRemoval : public std::enable_shared_from_this<PrefixRemoval> {
       return fail(Error(Errc::kBadRequest, "start or end is empty: leave it out to set no bound"));
     if (prefix_.empty() && options_.start.empty() && options_.end.empty() && !all_keys)
       return fail(calls::empty_prefix());
+    if (!bounds_fit(options_)) return fail(*check_bounds(prefix_, options_));
     take_step(options_);
   }
 
@@ -101,6 +104,12 @@ void KeyValue::async_remove_prefix(StringArg prefix, RemovePrefixOptions options
   std::make_shared<PrefixRemoval>(*this, std::move(prefix), std::move(options),
                                   calls::or_dropped(std::move(done)))
       ->start(false);
+}
+
+void calls::serve_remove_prefix(KeyValue& kv, std::string prefix, RemovePrefixOptions options,
+                                Callback<RemovePrefixResult> done) {
+  std::make_shared<PrefixRemoval>(kv, std::move(prefix), std::move(options), std::move(done))
+      ->start(true);
 }
 
 Result<RemoveAllResult> KeyValue::remove_all(StringViewArg prefix, RemoveAllOptions options) {

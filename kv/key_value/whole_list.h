@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <iterator>
 #include <optional>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -23,25 +22,6 @@ inline constexpr std::size_t kWholeListBytesMax = 8u << 20;
   return !options.limit.given() && !options.cursor.given();
 }
 
-/// Refuses a later page from another snapshot than that at `moment`, if the scan needs a single
-/// one.
-[[nodiscard]] inline std::optional<Error> refuse_other_moment(const ScanOptions& options,
-                                                              Revision moment,
-                                                              const ScanResult& page) {
-  const Consistency level = options.read.consistency;
-  const bool needs_one_moment =
-      !options.allow_changes && options.read.revision == 0 &&
-      (level == Consistency::kLinearizable || level == Consistency::kLease);
-  const bool same_moment = page.served.path == ReadPath::kPinned ||
-                           page.served.path == ReadPath::kHistory || page.revision == moment;
-  if (!needs_one_moment || same_moment) return std::nullopt;
-  Error lost(
-      Errc::kCompacted,
-      "the snapshot that this scan reads is no longer kept: start again, or set allow_changes");
-  lost.revision = page.revision;
-  return lost;
-}
-
 template <class Asked, class List>
 class WholeList {
  public:
@@ -53,9 +33,6 @@ class WholeList {
   [[nodiscard]] std::optional<Result<List>> take(Result<List> page) {
     if (!page) return page;
     const bool is_first = asked_.cursor.empty();
-    if constexpr (std::is_same_v<List, ScanResult>)
-      if (auto lost = is_first ? std::nullopt : refuse_other_moment(asked_, all_.revision, *page))
-        return Result<List>(std::move(*lost));
     count(*page);
     if (items_ > kWholeListItemsMax || bytes_ > kWholeListBytesMax)
       return Result<List>(Error(Errc::kTooLarge,

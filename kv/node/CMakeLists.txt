@@ -28,7 +28,6 @@ cairn_library(kv_node
   replica/routing/forwarder.cc
   replica/routing/leader_calls.cc
   replica/member/lifecycle.cc
-  replica/read/list_cursor.cc
   replica/read/pins.cc
   replica/member/read_permit.cc
   replica/read/read_queue.cc
@@ -51,6 +50,7 @@ cairn_library(kv_node
   service/peer_dispatch.cc
   service/tick_schedule.cc
   service/admission/gate.cc
+  service/leases/overdue_keys.cc
   service/leases/prerequisites.cc
   service/read/cut_view.cc
   service/read/direct_reads.cc
@@ -100,6 +100,7 @@ cairn_library(kv_node
   hosting/members/joining.cc
   hosting/members/leader_balance.cc
   hosting/members/leader_transfers.cc
+  hosting/members/lone_store.cc
   hosting/members/peer_admission.cc
   hosting/members/reconciler.cc
   hosting/members/record_manager.cc

@@ -54,7 +54,8 @@ kv::Result<void> Reader::check_pages(const Scan& scan, KeySpan span, std::span<c
   kv::ScanOptions options{.start = model_.key(span.begin),
                           .end = model_.key(span.end),
                           .limit = dice_.among<std::uint32_t>({100, 1000}),
-                          .reverse = dice_.one_in(3)};
+                          .reverse = dice_.one_in(3),
+                          .allow_changes = true};  // Other workers write outside of the span.
   while (span.begin < span.end) {
     kv::Result<kv::ScanResult> page = scan(options);
     if (!page) return page.error();

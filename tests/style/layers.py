@@ -14,7 +14,7 @@ MAY_INCLUDE = {
     "http": ("cairn/kv/", "cairn/http/", "kv/store/host/store_loop.h", "net/address.h",
              "net/loop/asio_loop.h", "net/stream/connection_host.h", "net/stream/stream.h",
              "net/tls/tls_context.h", "net/tls/tls_session.h", "net/stream/server_port.h",
-             "net/stream/strangers.h",
+             "net/stream/strangers.h", "kv/key_value/server_calls.h",
              "net/stream/tally.h", "net/port/socket_types.h", "kv/store/host/io_thread.h",
              "kv/command/types/option_table.h", "kv/command/util/fair_share.h",
              "kv/command/util/plain_text.h", "kv/command/requests/", "wal/process.h", "wal/port/"),

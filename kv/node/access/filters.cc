@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "kv/command/codec/limits.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/command/requests/data_requests.h"
-#include "kv/node/replica/read/list_cursor.h"
 #include "kv/node/replica/read/scans.h"
 
 namespace cairn::kv {

@@ -263,6 +263,7 @@ class LibraryTransactionWorkload final : public LibraryWorkload {
     if (chance(actor.random, 300)) options.prefix += "x/";
     if (chance(actor.random, 700))
       options.limit = static_cast<std::uint32_t>(actor.random.between(1, 6));
+    options.allow_changes = options.limit.given();  // Each page is judged at its own revision.
     options.reverse = chance(actor.random, 300);
     const OpenCallPtr call = open_call(actor, "list of folders");
     const auto pages = std::make_shared<std::vector<ScanResult>>();

@@ -187,6 +187,7 @@ Result<std::vector<Saga::Held>> Saga::load_unfinished() {
   range.prefix = "{saga/" + kind_ + "/";
   range.keys_only = true;
   range.limit = 1000;
+  range.allow_changes = true;  // Each saga is read again by its key.
   for (;;) {
     const Result<ScanResult> page = database_.scan(range);
     if (!page) return page.error();

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "kv/command/codec/builders.h"
-#include "kv/node/replica/read/list_cursor.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/node/replica/read/scans.h"
 #include "tests/kv/access/guarded_story.h"
 

@@ -272,6 +272,26 @@ TEST(Users, SurviveARecovery_D4) {
   staff.expect_at(story, 1);
 }
 
+TEST(Users, AGrantOrAQuotaOfEveryKey_NeedsAllKeys) {
+  cairn::sim::Cluster cluster(7);
+  cluster.start();
+  KeyValue& program = cluster.node(1);
+  ASSERT_TRUE(program.sleep(seconds{2}));
+  for (const AuthAction action : {AuthAction::kPutRole, AuthAction::kGrant}) {
+    AuthRequest role{.action = action, .name = "r", .grants = {on("a/", "r"), on("", "w")}};
+    EXPECT_THAT(told(program.auth(role)), refused("bad_request", "all_keys"));
+    role.all_keys = true;
+    EXPECT_EQ(told(program.auth(role)), "ok");
+  }
+  EXPECT_TRUE(program.auth({.action = AuthAction::kRevoke, .name = "r", .grants = {on("", "w")}}));
+  for (QuotaRequest quota : {QuotaRequest{.action = QuotaRequest::Action::kSet, .keys_max = 1},
+                             QuotaRequest{.action = QuotaRequest::Action::kRemove}}) {
+    EXPECT_THAT(told(program.quotas(quota)), refused("bad_request", "all_keys"));
+    quota.all_keys = true;
+    EXPECT_EQ(told(program.quotas(quota)), "ok");
+  }
+}
+
 TEST(Users, WorkInAProgramsSimulatedCluster) {
   cairn::sim::Cluster cluster(7);
   cluster.start();
@@ -288,6 +308,26 @@ TEST(Users, WorkInAProgramsSimulatedCluster) {
             "ok");
   EXPECT_EQ(told(ann.lock("shop/lock")), "ok");
   EXPECT_THAT(told(ann.put("bank/n", "1")), refused("forbidden", "`write`"));
+}
+
+TEST(Users, AnUpdateKeepsALease_WithoutTheRightToLeases) {
+  cairn::sim::Cluster cluster(7);
+  cluster.start();
+  KeyValue& program = cluster.node(1);
+  ASSERT_TRUE(program.sleep(seconds{2}));
+  program.auth({.action = AuthAction::kInit}).value();
+  program.auth({.action = AuthAction::kPutRole, .name = "shop", .grants = {on("shop/", "rw")}})
+      .value();
+  program.auth({.action = AuthAction::kPutUser, .name = "ann", .roles = {"shop"}}).value();
+  AuthRequest token{.action = AuthAction::kCreateToken, .name = "ann"};
+  KeyValue ann = cluster.node_as(2, {.token = program.auth(token).value().secret});
+  const LeaseId lease = program.grant_lease(seconds{60}).value().id;
+  program.put("shop/n", "1", {.lease = lease}).value();
+  EXPECT_EQ(told(ann.update("shop/n", [](const auto&) { return "2"; })), "ok");
+  EXPECT_EQ(program.get("shop/n").value().value().lease, lease);
+
+  token.ttl = seconds{0};
+  EXPECT_THAT(told(program.auth(token)), refused("bad_request", "ttl"));
 }
 
 }  // namespace

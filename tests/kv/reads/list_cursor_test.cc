@@ -1,5 +1,5 @@
 // The text of a list's cursor comes back from clients, so any text must be survived.
-#include "kv/node/replica/read/list_cursor.h"
+#include "kv/command/codec/list_cursor.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "kv/node/replica/read/list_cursor.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/node/replica/read/pins.h"
 #include "kv/node/replica/read/scans.h"
 #include "tests/kv/reads/read_story.h"

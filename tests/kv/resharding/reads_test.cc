@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "kv/command/codec/list_cursor.h"
 #include "kv/command/codec/moved.h"
-#include "kv/node/replica/read/list_cursor.h"
 #include "kv/node/replica/read/scans.h"
 #include "tests/kv/resharding/resharding.h"
 

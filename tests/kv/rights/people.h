@@ -87,7 +87,12 @@ class People : public testing::Test {
 
  private:
   void add(const std::string& name, unsigned rights, Grant grant) {
-    store().auth({.action = Action::kPutRole, .name = name, .grants = {std::move(grant)}}).value();
+    store()
+        .auth({.action = Action::kPutRole,
+               .name = name,
+               .grants = {std::move(grant)},
+               .all_keys = true})
+        .value();
     store().auth({.action = Action::kPutUser, .name = name, .roles = {name}}).value();
     const Secret token =
         store().auth({.action = Action::kCreateToken, .name = name}).value().secret;

@@ -99,7 +99,7 @@ const std::vector<RouteCase> kRouteCases{
     {kAdmin, "GET", "/v1/auth/roles"},
     {kAdmin, "GET", "/v1/auth/roles/admin"},
     {kAdmin, "PUT", "/v1/auth/roles/new"},
-    {kAdmin, "POST", "/v1/auth/roles/new", R"({"add":[{"prefix":"","rights":["read"]}]})"},
+    {kAdmin, "POST", "/v1/auth/roles/new", R"({"add":[{"prefix":"a/","rights":["read"]}]})"},
     {kAdmin, "DELETE", "/v1/auth/roles/new"},
     {kAdmin, "GET", "/v1/auth/tokens?user=admin"},
     {kAdmin, "POST", "/v1/auth/tokens", R"({"user":"admin"})"},

@@ -74,6 +74,24 @@ TEST(Walk, WhoseNodeRestarts_FailsUnlessChangesAreAllowed) {
   EXPECT_EQ(sum_of_walk(client, true, restart).value(), 110);
 }
 
+TEST(Walk, PagedByHand_FailsAfterARestartUnlessChangesAreAllowed) {
+  auto cluster = TestCluster::start(1).value();
+  auto client = Client::connect(cluster.client_endpoints(), {.timeout = seconds{30}}).value();
+  client.write(WriteBatch().put("a", "50").put("b", "50")).value();
+  ScanOptions later{.limit = 1, .cursor = client.scan({.limit = 1}).value().next.value()};
+  cluster.restart(1).value();
+  client.write(WriteBatch().put("a", "60").put("b", "40")).value();
+  for (KeyValue* kv : std::initializer_list<KeyValue*>{&client, &cluster.node(1)}) {
+    later.allow_changes = false;
+    const Result<ScanResult> torn = kv->scan(later);
+    ASSERT_FALSE(torn);
+    EXPECT_EQ(torn.error().code, Errc::kCompacted);
+    EXPECT_FALSE(kv->for_each_page(later, [](const ScanResult&) { return true; }));
+    later.allow_changes = true;
+    EXPECT_EQ(kv->scan(later).value().items.at(0).value, "40");
+  }
+}
+
 TEST_F(SurprisesTest, RelativeDirectory_StaysWhereItWasOpened) {
   const std::filesystem::path before = std::filesystem::current_path();
   std::filesystem::create_directories(directory("other"));

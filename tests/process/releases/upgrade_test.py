@@ -8,13 +8,13 @@ import unittest
 
 from cluster import PATIENCE, Cluster, Writer, check_history, read_all, wait_until
 from events import Watch
-from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
-                         MixedCluster, fill_tables, old_kvd)
+from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, TENTH,
+                         THIRD, MixedCluster, fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "10")
 NEWEST = 11
 LEVELS = {FIRST: 1, SECOND: 4, THIRD: 5, FOURTH: 6, FIFTH: 7, SIXTH: 8, SEVENTH: 9, EIGHTH: 10,
-          NINTH: 10}
+          NINTH: 10, TENTH: 11}
 
 
 def newer_write(node):
@@ -79,12 +79,14 @@ class Held(unittest.TestCase):
 
 
 class RollingUpgrade:
-    """The stories that are told of each release of level 10."""
+    """The stories that are told of the last release, at each level that it may be at."""
 
     def setUp(self):
-        old_kvd(self.release)
-        self.cluster = self.enterContext(
-            MixedCluster(self.release, ["--partitions", "2", "--log-entries-kept", "100"]))
+        old_kvd(TENTH)
+        cluster = MixedCluster(TENTH, ["--partitions", "2", "--log-entries-kept", "100"])
+        cluster.nodes[2].own_flags = self.hold
+        self.cluster = self.enterContext(cluster)
+        self.expect_level(self.level)
         self.assertEqual(self.cluster.nodes[0].put("present", b"old").status, 200)
         self.writers = [Writer(self.cluster, f"w{i}", i) for i in range(3)]
         for writer in self.writers:
@@ -97,15 +99,18 @@ class RollingUpgrade:
         goal = written() + count
         wait_until(lambda: written() >= goal, 120, f"{count} more writes")
 
-    def start(self, node, old, flags=()):
-        node.old, node.own_flags = old, flags
+    def expect_level(self, level):
+        wait_until(lambda: levels(self.cluster) == {level}, 30, f"level {level}")
+
+    def start(self, node, old):
+        node.old = old
         node.start()
         self.cluster.wait_ready(60)
         self.await_writes(50)
 
-    def replace(self, node, old, flags=()):
+    def replace(self, node, old):
         self.assertEqual(node.stop(), 0)
-        self.start(node, old, flags)
+        self.start(node, old)
 
     def replace_by_snapshot(self, node, old):
         """Keeps the node away until the others have cut their logs, which they do now and then."""
@@ -116,12 +121,6 @@ class RollingUpgrade:
             if node.metric("cairn_snapshots_installed_total") > 0:
                 return
         self.fail(f"node {node.id} got no snapshot")
-
-    def expect_waiting_for(self, holder, at):
-        answer = newer_write(at)
-        self.assertEqual(answer.status, 503, answer.body)
-        self.assertIn(f"node {holder.id} offers 10", answer.json()["detail"])
-        self.assertEqual(at.metric("cairn_feature_level"), 10)
 
     def expect_equal_states(self):
         """Leaders compare their followers' hashes with their own while entries are applied."""
@@ -147,48 +146,24 @@ class RollingUpgrade:
         self.replace(two, old=False)
         self.replace_by_snapshot(three, old=True)  # from a new leader
         self.expect_equal_states()
-        self.expect_waiting_for(three, at=one)
 
-        # All run this build, and one node keeps the way back open.
-        self.replace(three, old=False, flags=HOLD)
-        self.expect_waiting_for(three, at=two)
-        self.assertIn("node 3 offers feature level 10", self.cluster.kvctl("status")[1])
+        self.replace(three, old=False)
+        self.expect_level(self.level)
         for node in self.cluster.nodes:
             self.replace(node, old=True)
         self.expect_equal_states()
 
         for node in self.cluster.nodes:
+            node.own_flags = ()
             self.replace(node, old=False)
-        wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
+        self.expect_level(NEWEST)
         for node in self.cluster.nodes:
             self.assertEqual(newer_write(node).status, 200)
-        self.expect_no_way_back(three, peer=one)
         self.expect_equal_states()
 
         for writer in self.writers:
             writer.stop()
         check_history(self, self.cluster, self.writers)
-
-    def expect_no_way_back(self, node, peer):
-        # After a crash the new level may be in its log only. The old build must harm nothing.
-        self.await_writes(200)  # so that its log also says that the level is committed
-        node.kill()
-        node.old = True
-        self.assertRegex(refused_start(node), "newer")
-        self.start(node, old=False)
-
-        self.assertEqual(node.stop(), 0)
-        node.old = True
-        self.assertRegex(refused_start(node), "identity: .* a newer version")
-
-        shutil.rmtree(node.data_dir)
-        seen = len(node.log_text())
-        node.start()
-        wait_until(lambda: "feature level" in node.log_text()[seen:], 30, "a refusal")
-        reason = f"refuses node {node.id}: it offers feature level 10"
-        wait_until(lambda: reason in peer.log_text(), 30, "the reason")
-        self.assertFalse(node.ready())
-        self.replace(node, old=False)
 
     def expect_admin_calls_to_work(self, at):
         def answer(path, body):
@@ -221,8 +196,6 @@ class RollingUpgrade:
             self.assertEqual(node.stop(), 0)
             node.old = False
             self.cluster.start()
-            if not self.cluster.nodes[2].old:
-                wait_until(lambda: levels(self.cluster) == {NEWEST}, 30, "the newest level")
             for at in self.cluster.nodes[::2]:
                 self.expect_admin_calls_to_work(at)
 
@@ -238,13 +211,21 @@ class RollingUpgrade:
         add(old, "second")
         self.assertEqual(new.get("hits", "?raw").body, b"2")
 
+    def test_a_member_that_comes_back_empty_rejoins_peers_of_the_other_release(self):
+        for node, old in ((self.cluster.nodes[0], False), (self.cluster.nodes[1], True)):
+            node.kill()
+            shutil.rmtree(node.data_dir)
+            self.start(node, old)
+            self.assertEqual(self.cluster.kvctl("status", "--wait")[0], 0)
+            self.assertEqual(node.get("present", "?raw").body, b"old")
 
-class FromEighthRelease(RollingUpgrade, unittest.TestCase):
-    release = EIGHTH
+
+class RollingAtLevel10(RollingUpgrade, unittest.TestCase):
+    level, hold = 10, HOLD
 
 
-class FromNinthRelease(RollingUpgrade, unittest.TestCase):
-    release = NINTH
+class RollingAtLevel11(RollingUpgrade, unittest.TestCase):
+    level, hold = 11, ()
 
 
 class FullStop(unittest.TestCase):
@@ -336,7 +317,8 @@ class FullStop(unittest.TestCase):
         for count in ("5", "1", "3"):
             self.assertEqual(cluster.kvctl("partitions", count)[0], 0)
 
-        rest = node.ask("GET", f"/v1/kv?prefix=old/&cursor={first_page['next']}").json()
+        later = f"/v1/kv?prefix=old/&cursor={first_page['next']}&allow_changes=true"
+        rest = node.ask("GET", later).json()
         self.assertEqual([item["key"] for item in rest["items"]], [f"old/{tag}" for tag in "cdef"])
         for tag, lease in leases.items():
             self.assertEqual(node.ask("PUT", f"/v1/leases/{lease}").status, 200)

@@ -35,7 +35,7 @@ class Heap(unittest.TestCase):
             readers = [http.client.HTTPConnection(node.host, node.http_port) for _ in range(32)]
 
             def read(reader):
-                reader.request("GET", "/v1/kv?prefix=k")
+                reader.request("GET", "/v1/kv?prefix=k&limit=100")
                 answer = reader.getresponse()
                 return answer.status, len(answer.read())
 

@@ -45,10 +45,11 @@ struct ServerOptions {
   /// Request bodies being read and answers not yet sent, over all connections; new requests are
   /// answered `overloaded` beyond.
   std::size_t buffer_bytes_max = 64u << 20;
-  /// Items of a list: when not asked, and at most.
+  /// Items of a page: with a cursor but no limit, and at most. A list without both has all its
+  /// items, or fails.
   std::uint32_t list_limit_default = 100;
   std::uint32_t list_limit_max = 10'000;
-  /// Keys deleted by one step of a prefix delete when not asked; at most list_limit_max.
+  /// Keys that a prefix delete with a cursor but no limit deletes; at most list_limit_max.
   std::uint32_t remove_limit_default = 1000;
 
   /// From a request's first byte to the end of its head; to the end of its body.

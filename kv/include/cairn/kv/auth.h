@@ -120,23 +120,28 @@ struct AuthRequest {
     kListRoles,      // all roles, or the one with `name`
     kPutRole,        // adds the role `name` if needed, and sets its `grants`
     kGrant,          // adds the rights in `grants` to the role `name`
-    kRevoke,         // takes the rights in `grants` from the role `name`, prefix by prefix
-    kRemoveRole,     // removes the role `name`, also from its users
-    kListTokens,     // all tokens, or those of the user `name`; users may list their own
-    kCreateToken,    // makes a token for the user `name`, with `ttl` and `note`
-    kRevokeToken,    // revokes the token `token_id`; users may revoke their own
+    /// Takes each right in `grants` from all grants of the role `name` at or below its prefix. If
+    /// the role would keep the right by a shorter prefix, it fails and changes nothing.
+    kRevoke,
+    kRemoveRole,   // removes the role `name`, also from its users
+    kListTokens,   // all tokens, or those of the user `name`; users may list their own
+    kCreateToken,  // makes a token for the user `name`, with `ttl` and `note`
+    kRevokeToken,  // revokes the token `token_id`; users may revoke their own
   };
 
   Action action = Action::kStatus;
   std::string name{};
   std::vector<std::string> roles{};
   std::vector<Grant> grants{};
-  /// The token's lifetime. 0 means kTokenTtlUsual, or kTokenTtlMax for kInit and kRestoreAdmin.
-  std::chrono::milliseconds ttl{0};
+  /// The token's lifetime: by default kTokenTtlUsual, or kTokenTtlMax for kInit and kRestoreAdmin.
+  Ttl ttl{};
   std::string note{};  // what the token is for, in at most 256 bytes
   std::uint64_t token_id = 0;
   Timeout timeout{};
   bool explain = false;
+  /// Allows kPutRole and kGrant a grant with an empty prefix, which covers every key. Without it
+  /// such a grant is refused (kBadRequest), so that an unset variable cannot widen a right.
+  bool all_keys = false;
 };
 
 /// The permission that a caller needs for the calls of a Store that cannot return an error.

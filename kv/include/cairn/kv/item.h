@@ -10,6 +10,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -69,6 +70,36 @@ class OptionalString : public std::string {
 /// 100.
 using ListLimit = OptionalNumber<std::uint32_t, 100>;
 
+/// What is left of an item's ttl, or 0 if it has none. A Ttl that is made from it says the same.
+class RemainingTtl : public std::chrono::milliseconds {
+ public:
+  constexpr RemainingTtl() : duration(0) {}
+  constexpr explicit RemainingTtl(rep milliseconds) : duration(milliseconds) {}
+  template <class Rep, class Period>
+  constexpr RemainingTtl(std::chrono::duration<Rep, Period> left)  // NOLINT: converts
+      : duration(left) {}
+};
+
+/// How long a key or a token lasts: any duration, rounded up to milliseconds, or `{}` for none.
+/// `deadline - now` may be passed directly, because 0 or less fails the call with kBadRequest.
+class Ttl : public std::chrono::milliseconds {
+ public:
+  constexpr Ttl() : duration(0) {}
+  constexpr Ttl(RemainingTtl of_item) : duration(of_item) {}  // NOLINT: converts
+  constexpr explicit Ttl(rep milliseconds) : Ttl(duration(milliseconds)) {}
+  template <class Rep, class Period>
+  constexpr Ttl(std::chrono::duration<Rep, Period> time) : duration(kRefused) {  // NOLINT: converts
+    const std::chrono::duration<double, std::milli> wide = time;                 // cannot overflow
+    if (wide.count() > 0 && wide < std::chrono::years{1000})
+      duration::operator=(std::chrono::ceil<duration>(time));
+  }
+  constexpr Ttl& operator-=(duration passed) { return *this = *this - passed; }
+
+ private:
+  /// A count of 0 stands for no ttl, so a given 0 becomes one that nodes of every release refuse.
+  static constexpr rep kRefused = -1;
+};
+
 struct Item {
   std::string key{};
   std::string value{};
@@ -78,7 +109,7 @@ struct Item {
   LeaseId lease = 0;          // the lease that the key is attached to, or 0
   /// The remaining ttl, at least 1 ms; 0 if the item has no ttl. An item in an event or from a past
   /// revision shows the full ttl that it was put with.
-  std::chrono::milliseconds ttl{0};
+  RemainingTtl ttl{};
 };
 
 enum class Consistency {
@@ -111,8 +142,8 @@ struct Served {
   std::optional<std::chrono::milliseconds> age{};
 };
 
-/// The fencing token of a lock's holder. A request that carries it fails with kStaleToken once the
-/// key's partition has heard of a newer token of that lock.
+/// The fencing token of a lock's holder. A request that carries it fails with kStaleToken if it
+/// begins after the lock has got a new holder, wherever its keys lie.
 struct Fence {
   std::string name{};
   Revision token = 0;
@@ -203,8 +234,8 @@ struct WriteOptions {
   /// Attaches the written keys to this lease. A put without `lease` and `ttl` detaches the key from
   /// its lease. A write that puts nothing refuses both options.
   LeaseId lease = 0;
-  /// The written keys expire after this time, from 1 s to 30 days; 0 means never. Not with `lease`.
-  std::chrono::milliseconds ttl{0};
+  /// The written keys expire after this time, from 1 s to 30 days. Not with `lease`.
+  Ttl ttl{};
   std::optional<Fence> fence{};
   /// Return a breakdown of the request's latency in the result's `timing`.
   bool explain = false;
@@ -293,8 +324,8 @@ struct ScanOptions {
   bool count_only = false;  // only count the keys of the whole range, ignoring `limit`
   OptionalString cursor{};  // from ScanResult::next; same range, direction and revision
   ReadOptions read{};
-  /// Lets for_each() continue on a newer snapshot instead of failing with kCompacted. scan() and
-  /// for_each_page() always do so, since each page reports its revision.
+  /// A later page of a linearizable or lease scan fails with kCompacted if the snapshot of the page
+  /// before is lost, as in a restart. This lets it continue on a newer snapshot instead.
   bool allow_changes = false;
   /// Lists one level, like a directory. Keys that contain the delimiter after `prefix` are left
   /// out, and their folders are returned in ScanResult::prefixes. A folder counts towards `limit`
@@ -332,7 +363,7 @@ struct RemovePrefixOptions {
   std::string idempotency_key{};
   /// Return a breakdown of the last step's latency in the result's `timing`.
   bool explain = false;
-  /// A fencing token. Each step is refused if its partition has seen a newer token of the lock.
+  /// A fencing token. A step is refused if it begins after the lock has got a new holder.
   std::optional<Fence> fence{};
   Revision min_revision = 0;  // as in WriteOptions
   /// As in RemoveAllOptions. Pass both again with each `cursor`.
@@ -370,5 +401,42 @@ struct RemoveAllResult {
   std::uint64_t deleted = 0;
   Revision revision = 0;  // the highest of all steps
 };
+
+struct TxnResult;
+struct TransactResult;
+
+/// The Result of a call that can succeed and answer "no". `if (store.get(key))` would be true for
+/// an absent key, so only a named one can be tested, which tells whether the call succeeded.
+template <class T>
+class StrictResult : public Result<T> {
+ public:
+  StrictResult() = default;
+  template <std::convertible_to<Result<T>> From>
+  StrictResult(From&& from) : Result<T>(std::forward<From>(from)) {}  // NOLINT: converts
+
+  explicit operator bool() const& noexcept { return this->has_value(); }
+  explicit operator bool() const&& noexcept {
+    static_assert(!std::same_as<T, std::optional<Item>>,
+                  "this is true for an absent key too: test get(key).value(), or has_error()");
+    static_assert(!std::same_as<T, ReadResult>,
+                  "this is true for an absent key too: test .value().item, or has_error()");
+    static_assert(!std::same_as<T, TxnResult>,
+                  "this is true after a failed condition too: test .value().succeeded, or "
+                  "has_error()");
+    static_assert(!std::same_as<T, TransactResult>,
+                  "this is true after abort() too: test .value().committed, or has_error()");
+    return this->has_value();
+  }
+};
+
+namespace detail {
+
+/// What a generic call returns for the answer `T`.
+template <class T>
+using ResultFor = std::conditional_t<std::same_as<T, ReadResult> || std::same_as<T, TxnResult> ||
+                                         std::same_as<T, TransactResult>,
+                                     StrictResult<T>, Result<T>>;
+
+}  // namespace detail
 
 }  // namespace cairn::kv

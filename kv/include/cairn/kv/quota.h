@@ -42,6 +42,8 @@ struct QuotaRequest {
   std::optional<std::uint64_t> bytes_max{};  // kSet
   Timeout timeout{};
   bool explain = false;
+  /// Allows kSet and kRemove an empty prefix, which names the quota of all keys together.
+  bool all_keys = false;
 };
 
 }  // namespace cairn::kv

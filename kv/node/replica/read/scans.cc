@@ -10,10 +10,10 @@
 
 #include "kv/cluster/placement/scope.h"
 #include "kv/command/codec/bounds.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/command/util/hex.h"
 #include "kv/command/util/range.h"
 #include "kv/node/replica/read/folders.h"
-#include "kv/node/replica/read/list_cursor.h"
 #include "kv/node/replica/read/read_routing.h"
 
 namespace cairn::kv {
@@ -153,6 +153,7 @@ std::optional<ScanCursor> decode_cursor(std::string_view text) {
 }
 
 Result<EngineView::Range> range_of(const ScanOptions& options) {
+  if (auto bad = check_sizes(options)) return std::move(*bad);
   if (options.limit < 1 || options.limit > kListMax)
     return Error(Errc::kBadRequest, "limit must be 1 to 10000");
   if (options.delimiter.size() > kDelimiterBytesMax)

@@ -11,8 +11,8 @@
 
 #include "cairn/kv/item.h"
 #include "kv/cluster/placement/partition_map.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/engine/engine.h"
-#include "kv/node/replica/read/list_cursor.h"
 #include "kv/node/replica/rpc/fan_out.h"
 #include "kv/node/replica/rpc/rpc.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "kv/node/replica/read/list_cursor.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/node/replica/read/read_routing.h"
 #include "kv/node/replica/read/scans.h"
 #include "kv/node/replica/rpc/freshness.h"

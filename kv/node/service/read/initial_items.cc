@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "kv/cluster/membership.h"
+#include "kv/command/codec/list_cursor.h"
 #include "kv/command/util/bytes.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/hosting/runtime/ticker.h"
-#include "kv/node/replica/read/list_cursor.h"
 #include "kv/node/replica/read/scans.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/service/read/queries.h"

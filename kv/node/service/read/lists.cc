@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
+#include "kv/command/codec/list_cursor.h"
 #include "kv/command/types/invariant.h"
 #include "kv/node/access/filters.h"
-#include "kv/node/replica/read/list_cursor.h"
 #include "kv/node/replica/read/read_errors.h"
 #include "kv/node/replica/read/read_routing.h"
 #include "kv/node/replica/rpc/freshness.h"
@@ -270,8 +270,8 @@ void Lists::answer(Job& job, ScanResult result) {
   }
   if (moment.cut) result.revision = moment.revision;
   moment.revision = std::max(moment.revision, result.revision);
-  if (result.next && (pinned || moment.past))
-    result.next = encode_list_cursor(moment, *result.next);
+  // A cursor without pins names its revision too, which tells whether the next page is of another.
+  if (result.next) result.next = encode_list_cursor(moment, *result.next);
   job.done(std::move(result));
 }
 

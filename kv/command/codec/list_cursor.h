@@ -1,5 +1,5 @@
 // The cursor of a paginated scan of one snapshot. It names the nodes that pin the snapshot, so that
-// any node can serve the next page, and ends with the position as a plain cursor (scans.h):
+// any node can serve the next page, and ends with the position as a plain cursor:
 //
 //   2<list>.<revision>.<n, p or c>.<node>_<node>….<a digit for each partition>.<plain cursor>
 //

@@ -1,4 +1,4 @@
-#include "kv/node/replica/read/list_cursor.h"
+#include "kv/command/codec/list_cursor.h"
 
 #include <algorithm>
 #include <array>
