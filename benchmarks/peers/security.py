@@ -69,7 +69,7 @@ class Guarded(Cairn):
         root = wait_for(initialise, 30, "the new cluster has raised its feature level")
         self.headers = {"Authorization": f"Bearer {root}"}
         auth = keep("root", root) + auth
-        kvctl(*auth, "role", "set", "load", "read,write", "k")
+        kvctl(*auth, "role", "set", "load", "read,write", "k", "--neighbours")
         kvctl(*auth, "user", "set", "bench", "load")
         self.credentials += keep("bench", kvctl(*auth, "token", "create", "bench"))
 

@@ -90,7 +90,7 @@ class ToArrow(WithNodes):
         self.client.put("r/open", "1")
         self.client.put("r/secret", "2")
         admin = ("--token", self.cluster.kvctl("auth", "init")[1].strip(), "auth")
-        self.cluster.kvctl(*admin, "role", "set", "some", "read", "r/open")
+        self.cluster.kvctl(*admin, "role", "set", "some", "read", "r/open", "--neighbours")
         self.cluster.kvctl(*admin, "user", "set", "ann", "some")
         token = self.cluster.kvctl(*admin, "token", "create", "ann")[1].strip()
         with cairn.Client(self.endpoints, token=token) as ann:

@@ -141,15 +141,24 @@ int show_identity(const Context& context, const AuthAnswer& answer) {
 
 // --- asking ------------------------------------------------------------------------------------
 
-int ask_auth(const Context& context, const char* method, const std::string& path,
-             const AuthAnswer& body, const AuthView& view) {
+HttpRequest auth_request(const char* method, const std::string& path, const AuthAnswer& body) {
   HttpRequest request{method, "/v1/auth/" + path, {}, ""};
   if (!body.empty()) {
     request.body = boost::json::serialize(body);
     request.fields.emplace_back("Content-Type", "application/json");
   }
+  return request;
+}
+
+/// `with_all` is the same body, in which the grants of every key say so, if it has any.
+int ask_auth(const Context& context, const char* method, const std::string& path,
+             const AuthAnswer& body, const AuthView& view, const AuthAnswer& with_all = {}) {
+  const HttpRequest request = auth_request(method, path, body);
+  Answer fetched = with_all.empty() || with_all == body
+                       ? fetch_answer(context, request)
+                       : fetch_with_all(context, auth_request(method, path, with_all), request);
   HttpResponse response;
-  if (int status = exchange(context, request, response)) return status;
+  if (int status = accept_answer(std::move(fetched), response)) return status;
   const AuthAnswer answer = json_object(response.body);
   if (json_text(answer, "enabled") == "false" && json_text(answer, "changed") == "true" &&
       path != "disable")
@@ -196,9 +205,9 @@ int change_user(const Context& context, const AuthWords& words, const char* meth
 int change_role(const Context& context, const AuthWords& words, const char* method,
                 const char* member) {
   if (words.size() % 2 == 0)
-    return fail(kUsage,
-                "each list of rights needs a prefix, as in read,write shop/; '' is all keys");
-  boost::json::array grants;
+    return fail(kUsage, "each list of rights needs a prefix, as in read,write shop/");
+  const bool revokes = std::string_view(member) == "remove";
+  boost::json::array grants, with_all;
   for (std::size_t i = 1; i < words.size(); i += 2) {
     boost::json::array rights;
     for (const std::string& right : split_list(words[i])) {
@@ -209,13 +218,18 @@ int change_role(const Context& context, const AuthWords& words, const char* meth
             "rights are read, write, lease, admin and backup, and come before their prefix");
       rights.emplace_back(right);
     }
+    if (auto complaint = revokes ? std::nullopt : covers_too_much(context.settings, words[i + 1]))
+      return fail(kUsage, *complaint);
     AuthAnswer grant{{"rights", rights}};
     set_json_bytes(grant, "prefix", words[i + 1]);
     if (words[i + 1].ends_with('*'))
       say("warning: a * in a prefix is no wildcard; shop/ covers all keys that begin so");
-    grants.emplace_back(std::move(grant));
+    grants.emplace_back(grant);
+    if (words[i + 1].empty() && !revokes) grant["all"] = true;
+    with_all.emplace_back(std::move(grant));
   }
-  return ask_auth(context, method, auth_path("roles", words[0]), {{member, grants}}, show_roles);
+  return ask_auth(context, method, auth_path("roles", words[0]), {{member, grants}}, show_roles,
+                  {{member, with_all}});
 }
 
 int create_token(const Context& context, const AuthWords& words) {
@@ -345,8 +359,7 @@ Verb auth_verb() {
       "  kvctl auth role set shop read,write shop/ read prices/\n"
       "  kvctl auth user set ann shop\n"
       "  (umask 077; kvctl auth token create ann --ttl 30d > ann.token)\n\n"
-      "actions (RIGHTS are read, write, lease, admin and backup, with commas; the prefix '' is all "
-      "keys):";
+      "actions (RIGHTS are read, write, lease, admin and backup, with commas):";
   for (const AuthCommand& command : auth_commands()) example += "\n  " + auth_usage(command);
   return {"auth",
           "ACTION ...",
@@ -355,7 +368,7 @@ Verb auth_verb() {
           1,
           SIZE_MAX,
           {text_flag("ttl", "TIME", "how long a new token lasts, as in 12h; 90d unless given"),
-           text_flag("note", "TEXT", "what a new token is for")},
+           text_flag("note", "TEXT", "what a new token is for"), all_flag(), neighbours_flag()},
           act_on_auth};
 }
 

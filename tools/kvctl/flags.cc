@@ -1,5 +1,6 @@
 #include "tools/kvctl/flags.h"
 
+#include <cctype>
 #include <chrono>
 #include <cmath>
 #include <cstdlib>
@@ -16,6 +17,47 @@ namespace cairn::tools::ctl {
 
 Setting fence_flag() {
   return text_flag("fence", "NAME=TOKEN", "refuse if that lock has had a newer holder");
+}
+
+Setting all_flag() {
+  return switch_flag("all", "allow an empty prefix, which covers all keys");
+}
+
+Setting neighbours_flag() {
+  return switch_flag("neighbours", "allow a prefix such as app, which covers apple and app2/ too");
+}
+
+std::optional<std::string> covers_neighbours(const Settings& settings, const std::string& prefix) {
+  if (prefix.empty() || settings.on("neighbours")) return std::nullopt;
+  const auto last = static_cast<unsigned char>(prefix.back());
+  if (last < 0x80 && std::isalnum(last) == 0) return std::nullopt;  // UTF-8 has letters too.
+  const std::string shown = printable(prefix);
+  return "the prefix " + shown + " ends inside a word, so it also covers keys such as " + shown +
+         "0/a; end it with its separator, as in " + shown + "/, or add --neighbours if so";
+}
+
+std::optional<std::string> covers_too_much(const Settings& settings, const std::string& prefix) {
+  if (prefix.empty() && !settings.on("all"))
+    return "an empty prefix means every key there is; add --all if so";
+  return covers_neighbours(settings, prefix);
+}
+
+Answer fetch_with_all(const Context& context, const HttpRequest& request,
+                      const HttpRequest& plain) {
+  const auto is_bad = [](const Answer& answer) {
+    return parse_problem(answer.response).code == "bad_request";
+  };
+  Answer first = fetch_answer(context, request);
+  if (!is_bad(first)) return first;
+  Answer second = fetch_answer(context, plain);
+  return is_bad(second) ? std::move(first) : std::move(second);
+}
+
+Answer fetch_allowing_changes(const Context& context, HttpRequest request) {
+  Answer answer = fetch_answer(context, request);
+  if (!has_lost_snapshot(request.target, answer)) return answer;
+  request.target += "&allow_changes=true";
+  return fetch_answer(context, request);
 }
 
 std::vector<Setting> with_read_flags(std::vector<Setting> own) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <boost/json/object.hpp>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,6 +21,22 @@ inline constexpr const char* kAdviceOnLostPartitions =
     "they have, and kvctl export --data-dir DIR reads one of them";
 
 [[nodiscard]] Setting fence_flag();
+
+[[nodiscard]] Setting all_flag();
+[[nodiscard]] Setting neighbours_flag();
+/// These return the complaint about a prefix that covers more than it may seem to, unless a flag
+/// allows that. The first is for one that ends inside a word, and the second for an empty one too.
+[[nodiscard]] std::optional<std::string> covers_neighbours(const Settings& settings,
+                                                           const std::string& prefix);
+[[nodiscard]] std::optional<std::string> covers_too_much(const Settings& settings,
+                                                         const std::string& prefix);
+/// Sends a request that says `all`. Nodes of 0.10.0 neither know nor need that in a grant or a
+/// quota, so after a `bad_request` it tries `plain`, which newer nodes refuse.
+[[nodiscard]] Answer fetch_with_all(const Context& context, const HttpRequest& request,
+                                    const HttpRequest& plain);
+/// Asks for a later page of a list, and lets it be of a newer revision if the snapshot is lost.
+/// Nodes of 0.10.0 do so unasked and refuse `allow_changes`, so that is sent only after a refusal.
+[[nodiscard]] Answer fetch_allowing_changes(const Context& context, HttpRequest request);
 
 /// Returns `own` followed by the flags that say how fresh a read is, or of which past.
 [[nodiscard]] std::vector<Setting> with_read_flags(std::vector<Setting> own);

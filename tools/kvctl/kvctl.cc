@@ -171,6 +171,34 @@ bool only_flags_follow(const Settings& settings, const std::vector<std::string>&
   return true;
 }
 
+/// Says whether any command has this flag. The other interfaces spell flags with underscores, so
+/// that spelling counts too.
+bool is_flag_of_kvctl(std::string word) {
+  if (word == "-h" || word == "--" || word == "--version") return true;
+  if (!word.starts_with("--")) return false;
+  std::ranges::replace(word, '_', '-');
+  return std::ranges::any_of(verbs(), [&word](const Verb& verb) {
+    return Settings(settings_of(verb)).words_of_flag(word) > 0;
+  });
+}
+
+/// After "put KEY $VALUE --if-absent" with VALUE unset, the flag stands in the value's place. The
+/// same can happen to the value of a flag.
+std::optional<std::string> flag_as_data(const Verb& verb, const Settings& settings,
+                                        const std::vector<std::string>& words, std::size_t value) {
+  for (std::size_t at = 0; at < words.size() && words[at] != "--"; ++at) {
+    const std::string& word = words[at];
+    if (at == value && is_flag_of_kvctl(word))
+      return verb.name +
+             " needs a value, but a flag follows; if that is the value, write -- before it";
+    if (at != value && settings.words_of_flag(word) == 2 && ++at < words.size() &&
+        is_flag_of_kvctl(words[at]))
+      return word + " needs a value, but a flag follows; if that is the value, write " + word +
+             "=VALUE";
+  }
+  return std::nullopt;
+}
+
 std::optional<Output> parse_output(const std::string& text) {
   if (text == "table") return Output::kTable;
   if (text == "json") return Output::kJson;
@@ -212,15 +240,8 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   if (value != kNone && !only_flags_follow(settings, words, value))
     return fail(verb.usage_status,
                 verb.name + " takes one value: put quotes around it; flags follow it");
-  // After "put KEY $VALUE --if-absent" with VALUE unset, the flag stands in the value's place.
-  // The other interfaces spell flags with underscores, so that spelling counts too.
-  std::string as_flag = value != kNone ? words[value] : "";
-  std::ranges::replace(as_flag, '_', '-');
-  if (value != kNone && words[value].starts_with('-') && !asks_for_help(words[value]) &&
-      settings.words_of_flag(as_flag) > 0)
-    return fail(
-        verb.usage_status,
-        verb.name + " needs a value, but a flag follows; if that is the value, write -- before it");
+  if (auto error = flag_as_data(verb, settings, words, value))
+    return fail(verb.usage_status, *error);
   if (auto error = settings.load(words, Settings::process_environment(), value)) {
     return fail(verb.usage_status, *error);
   }
@@ -355,6 +376,7 @@ std::string refusal_text(const HttpResponse& response) {
   if (problem.committed == "unknown") {
     text += " (the write may or may not take effect; look before repeating it)";
   }
+  if (problem.committed == "partial") text += " (a part of it is done)";
   if (problem.code == "unauthenticated")
     return text + " (give a token with --token-file or CAIRN_TOKEN)";
   const auto body = json_object(response.body);

@@ -31,7 +31,7 @@ struct Verb {
   std::size_t arguments_max = 0;
   std::vector<Setting> settings;  // besides the common ones
   std::function<int(const Context&)> run;
-  bool takes_value = false;  // behind its first argument, and whatever it looks like
+  bool takes_value = false;  // behind its first argument, and any word but a flag of kvctl
   int usage_status = kUsage;
 };
 

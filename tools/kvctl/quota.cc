@@ -26,8 +26,14 @@ std::string quota_remark(const boost::json::object& quota) {
 }
 
 int show_quotas(const Context& context, const HttpRequest& request) {
+  HttpRequest of_all = request;
+  of_all.target += "&all=true";
+  const bool says_all = request.method != "GET" && context.arguments[1].empty();
   HttpResponse response;
-  if (int status = exchange(context, request, response)) return status;
+  if (int status = accept_answer(
+          says_all ? fetch_with_all(context, of_all, request) : fetch_answer(context, request),
+          response))
+    return status;
   const auto answer = json_object(response.body);
   const boost::json::array& quotas = json_array(answer, "quotas");
   if (request.method == "DELETE" && context.output != Output::kJson) {
@@ -69,7 +75,11 @@ int act_on_quota(const Context& context) {
   if (action != "list" && action != "set" && action != "remove")
     return fail(kUsage, "quota takes list, set or remove; see kvctl quota --help");
   if (action != "list" && !has_prefix)
-    return fail(kUsage, "quota " + action + " needs a prefix; '' stands for all keys");
+    return fail(kUsage, "quota " + action + " needs a prefix, or '' --all for all keys");
+  // A removal names one quota, so it cannot reach a neighbour's.
+  if (action == "set" || (action == "remove" && context.arguments[1].empty()))
+    if (auto complaint = covers_too_much(context.settings, context.arguments[1]))
+      return fail(kUsage, *complaint);
   if (action == "set" && bounds.empty())
     return fail(kUsage, "quota set needs --keys, --bytes or both");
   if (action != "set" && !bounds.empty())
@@ -93,7 +103,8 @@ Verb quota_verb() {
       0,
       2,
       {number_flag("keys", "N", "", "set: the most keys; without it there is no such limit"),
-       text_flag("bytes", "SIZE", "set: the most bytes of keys and values", Setting::Kind::kBytes)},
+       text_flag("bytes", "SIZE", "set: the most bytes of keys and values", Setting::Kind::kBytes),
+       all_flag(), neighbours_flag()},
       act_on_quota};
 }
 

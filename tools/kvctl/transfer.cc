@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -199,10 +198,14 @@ std::optional<std::string> read_key_flags(const Settings& settings,
   if (settings.on("prune") && !read.empty() && !options.within.starts_with(covered))
     return "--within would let --prune delete keys that --source-prefix does not read: leave it "
            "out";
-  if (settings.on("all")) {
-    if (settings.on("prune")) return std::nullopt;
-    return "--all goes with --prune";
-  }
+  for (const std::string flag : {"prune", "follow"})
+    if (settings.on("if-absent") && settings.on(flag))
+      return "--if-absent and --" + flag + " contradict each other";
+  for (const std::string flag : {"all", "neighbours"})
+    if (settings.on(flag) && !settings.on("prune")) return "--" + flag + " goes with --prune";
+  if (settings.on("prune"))
+    if (auto complaint = covers_neighbours(settings, options.within)) return complaint;
+  if (settings.on("all")) return std::nullopt;
   if (settings.on("prune") && options.within.empty())
     return "--prune would delete every key that the source lacks: say where with --prefix or "
            "--within, or give --all";
@@ -296,11 +299,12 @@ std::string difference_json(const Change& change) {
 
 using NamedCounts = std::vector<std::pair<std::string, std::uint64_t>>;
 
-NamedCounts counts_of(const transfer::Plan& plan) {
-  return {{"created", plan.count(Action::kCreate)},
+/// `overtaken` keys were to be created, but another client was faster.
+NamedCounts counts_of(const transfer::Plan& plan, std::uint64_t overtaken = 0) {
+  return {{"created", plan.count(Action::kCreate) - overtaken},
           {"updated", plan.count(Action::kUpdate)},
           {"deleted", plan.count(Action::kDelete)},
-          {"unchanged", plan.unchanged()},
+          {"unchanged", plan.unchanged() + overtaken},
           {"skipped", plan.count(Action::kSkip)}};
 }
 
@@ -333,7 +337,7 @@ void print_differences(Output output, const transfer::Plan& plan) {
 
 int show_import_result(Output output, const transfer::Plan& plan, const transfer::Written& done) {
   if (output == Output::kRaw) return show(std::to_string(done.changes) + "\n");
-  NamedCounts counts = counts_of(plan);
+  NamedCounts counts = counts_of(plan, plan.writes() - done.changes);
   counts.insert(counts.end(), {{"transactions", done.transactions}, {"revision", done.revision}});
   if (output == Output::kJson) return show('{' + json_members_of(counts) + "}\n");
   TextTable table(
@@ -353,29 +357,12 @@ transfer::Plan plan_import(const Settings& settings, const ImportRequest& reques
                      {.prune = settings.on("prune"),
                       .keep_old_values = settings.on("dry-run"),
                       .from_folder = report.format == transfer::Format::kTree,
-                      .keeps_lifetimes = !report.has_lifetimes && !request.etcd});
+                      .keeps_lifetimes = !report.has_lifetimes && !request.etcd,
+                      .if_absent = settings.on("if-absent")});
   } catch (const transfer::BadInput& mistake) {
     const std::string name = request.source == "-" ? "stdin" : printable(request.source);
     throw transfer::Failure(name + ": " + mistake.what() + " (nothing was written)");
   }
-}
-
-/// A prefix that ends inside a word also covers its neighbours: `app` has `app-dev/` and `apple`.
-/// As --prefix it also makes `appA` of `A`, which would then replace `app/A`.
-void refuse_wide_prune(const std::string& within, const transfer::Plan& plan) {
-  if (plan.count(Action::kDelete) == 0) return;
-  if (std::ispunct(static_cast<unsigned char>(within.back())) != 0) return;
-  std::optional<Change> outside;
-  plan.for_each([&](Change&& change) {
-    if (change.action == Action::kSkip || change.record.key.starts_with(within + '/')) return;
-    if (!outside || outside->action != Action::kDelete) outside = std::move(change);
-  });
-  if (outside)
-    throw transfer::Failure(
-        transfer::in_quotes(within) + " does not end with a slash, so this import would " +
-        action_name(outside->action) + ' ' + transfer::in_quotes(outside->record.key) +
-        ". Nothing was written; add the slash, or give --all to prune every "
-        "key that begins so");
 }
 
 /// `etcd` is null unless the source is a running etcd.
@@ -383,7 +370,6 @@ int import_once(const Context& context, const ImportRequest& request, transfer::
                 transfer::EtcdImport* etcd) {
   const Settings& settings = context.settings;
   transfer::Plan plan = plan_import(settings, request, session);
-  if (!settings.on("all")) refuse_wide_prune(request.staging.within, plan);
   if (const std::uint64_t skipped = plan.count(Action::kSkip); skipped > 0)
     say("keys that are left alone because they have or had a lease: " + std::to_string(skipped));
   if (!settings.on("dry-run")) {
@@ -474,7 +460,9 @@ Verb import_verb() {
            text_flag("prefix", "P", "put this before every key"),
            text_flag("strip-prefix", "P", "first take this from the beginning of every key"),
            switch_flag("prune", "delete the keys below --prefix or --within that the source lacks"),
-           switch_flag("all", "let --prune cover all keys, or a prefix that ends inside a word"),
+           switch_flag("all", "let --prune cover all keys"),
+           switch_flag("neighbours", "let --prune cover a prefix such as app, and so apple too"),
+           switch_flag("if-absent", "only create keys, and leave those that exist as they are"),
            text_flag("within", "P", "all keys must begin so, and --prune deletes only there"),
            switch_flag("dry-run", "show the differences and write nothing"),
            switch_flag("atomic", "fail if the changes do not fit into one transaction"),

@@ -89,6 +89,12 @@ int run_txn(const Context& context) {
     if (!parsed) return fail(kUsage, why);
     body = boost::json::serialize(*parsed);
   }
+  const auto asked = json_object(*body);
+  for (const char* branch : {"then", "else"})
+    for (const boost::json::object& operation : json_objects(asked, branch))
+      if (auto complaint = covers_neighbours(context.settings,
+                                             json_bytes(operation, "delete_prefix").value_or("")))
+        return fail(kUsage, *complaint);
   if (context.settings.on("dry-run")) return show(std::string(without_blanks(*body)) + "\n");
   HttpRequest request = write_request("POST", "/v1/txn", *body);
   if (context.settings.given("idempotency-key"))
@@ -99,7 +105,6 @@ int run_txn(const Context& context) {
   HttpResponse response;
   if (int status = exchange(context, request, response)) return status;
   const auto answer = json_object(response.body);
-  const auto asked = json_object(*body);
   const bool succeeded = json_text(answer, "succeeded") == "true";
   const std::string revision = json_text(answer, "revision");
   const TextTable table =
@@ -113,19 +118,20 @@ int run_txn(const Context& context) {
 }  // namespace
 
 Verb txn_verb() {
-  return {"txn",
-          "[LINE...] | --file FILE",
-          "run a transaction",
-          "kvctl txn 'if a == x' 'if version(b) < 5' 'put b 1' 'add n -1' else 'get a'\n"
-          "  kvctl txn 'if c absent' 'put c \"two words\" ttl 10s' 'delete d' 'list p/ 10'\n"
-          "  kvctl txn 'if number(stock) >= 10' 'add stock -10' 'add hits 1 ttl 1m keep_ttl'\n"
-          "  kvctl txn < transaction.json",
-          0,
-          SIZE_MAX,
-          {path_flag("file", "FILE", "JSON or lines; without it and without arguments, stdin"),
-           text_flag("idempotency-key", "KEY", "a repeat with this key gets the first answer"),
-           switch_flag("dry-run", "print the JSON and send nothing"), fence_flag()},
-          run_txn};
+  return {
+      "txn",
+      "[LINE...] | --file FILE",
+      "run a transaction",
+      "kvctl txn 'if a == x' 'if version(b) < 5' 'put b 1' 'add n -1' else 'get a'\n"
+      "  kvctl txn 'if c absent' 'put c \"two words\" ttl 10s' 'delete d' 'list p/ 10'\n"
+      "  kvctl txn 'if number(stock) >= 10' 'add stock -10' 'add hits 1 ttl 1m keep_ttl'\n"
+      "  kvctl txn < transaction.json",
+      0,
+      SIZE_MAX,
+      {path_flag("file", "FILE", "JSON or lines; without it and without arguments, stdin"),
+       text_flag("idempotency-key", "KEY", "a repeat with this key gets the first answer"),
+       switch_flag("dry-run", "print the JSON and send nothing"), neighbours_flag(), fence_flag()},
+      run_txn};
 }
 
 }  // namespace cairn::tools::ctl

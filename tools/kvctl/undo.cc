@@ -58,7 +58,9 @@ class Listing {
     if (!moment_.first.empty()) target.with(moment_.first, moment_.second);
     if (!cursor_.empty()) target.with("cursor", cursor_);
     HttpResponse response;
-    if (int status = exchange(context_, {"GET", target.text(), {}, ""}, response)) return status;
+    // The present may mix revisions, since each write is guarded by what was read of its key.
+    Answer fetched = fetch_allowing_changes(context_, {"GET", target.text(), {}, ""});
+    if (int status = accept_answer(std::move(fetched), response)) return status;
     const auto answer = json_object(response.body);
     if (json_text(answer, "filtered") == "true")
       return fail(kRefused,
@@ -245,8 +247,8 @@ void warn_of_unknown_ttls(const std::vector<Difference>& differences, std::uint6
 int undo(const Context& context) {
   if (!context.settings.given("to"))
     return fail(kUsage, "undo needs --to: a time ago such as 10m, a date and time, or a revision");
-  if (context.arguments[0].empty() && !context.settings.on("all"))
-    return fail(kUsage, "an empty prefix means every key there is; add --all if so");
+  if (auto complaint = covers_too_much(context.settings, context.arguments[0]))
+    return fail(kUsage, *complaint);
   std::vector<Difference> differences;
   HttpResponse response;
   if (int status = exchange(context, {"GET", "/v1/history", {}, ""}, response)) return status;
@@ -279,8 +281,8 @@ Verb undo_verb() {
           1,
           1,
           {text_flag("to", "TIME|REV", "a time ago with its unit, a date and time, or a revision"),
-           switch_flag("dry-run", "show the difference and write nothing"),
-           switch_flag("all", "allow an empty prefix")},
+           switch_flag("dry-run", "show the difference and write nothing"), all_flag(),
+           neighbours_flag()},
           undo};
 }
 

@@ -222,7 +222,7 @@ SourceReport read_text(TextInput& text, std::optional<Format> format, std::strin
       read_json_lines(text, sink);
       break;
     case Format::kNestedJson:
-      read_nested_json(text, sink, report);
+      read_nested_json(text, format.has_value(), sink, report);
       break;
     case Format::kEnv:
       read_env(text, sink, report);

@@ -79,8 +79,10 @@ inline constexpr const char* kAdviceOnIni =
 [[nodiscard]] std::string lower_case(std::string_view text);
 
 void read_json_lines(TextInput& text, const RecordSink& sink);
-/// Reads an object, or a list of objects that each have a key and a value.
-void read_nested_json(TextInput& text, const RecordSink& sink, SourceReport& report);
+/// Reads an object, or a list of objects that each have a key and a value. Unless its values
+/// `may_look_encoded`, it refuses a list that could as well be Consul's.
+void read_nested_json(TextInput& text, bool may_look_encoded, const RecordSink& sink,
+                      SourceReport& report);
 /// `has_tabs` names the separator for a text that has no header to show it.
 void read_csv(TextInput& text, bool has_tabs, const CsvOptions& options, const RecordSink& sink,
               SourceReport& report);

@@ -112,7 +112,8 @@ void read_export_members(JsonInput& json, RecordMembers& members,
   if (value_is_null && !members.has_value()) members.set_value("null");
 }
 
-void read_list_of_pairs(JsonInput& json, const RecordSink& sink, SourceReport& report) {
+void read_list_of_pairs(JsonInput& json, bool may_look_encoded, const RecordSink& sink,
+                        SourceReport& report) {
   report.has_lifetimes = true;
   bool all_are_base64 = true, any_is_padded = false;
   json.array([&] {
@@ -125,9 +126,10 @@ void read_list_of_pairs(JsonInput& json, const RecordSink& sink, SourceReport& r
     any_is_padded = any_is_padded || members.record.value.ends_with('=');
     members.give_to(sink);
   });
-  if (all_are_base64 && any_is_padded)
-    report.warnings.emplace_back(
-        "all values look like base64, and are stored as they are; --format consul decodes them");
+  if (all_are_base64 && any_is_padded && !may_look_encoded)
+    throw BadInput(
+        "all values look like base64; give --format consul to decode them, or --format json to "
+        "store them as they are");
 }
 
 void read_nested_members(JsonInput& json, const std::string& path, std::uint64_t line,
@@ -220,10 +222,11 @@ void read_json_lines(TextInput& text, const RecordSink& sink) {
   }
 }
 
-void read_nested_json(TextInput& text, const RecordSink& sink, SourceReport& report) {
+void read_nested_json(TextInput& text, bool may_look_encoded, const RecordSink& sink,
+                      SourceReport& report) {
   JsonInput json(text, JsonInput::Syntax::kWithComments);
   if (json.peek() == '[')
-    read_list_of_pairs(json, sink, report);
+    read_list_of_pairs(json, may_look_encoded, sink, report);
   else
     read_nested_members(json, "", 1, sink);
   json.expect_end();

@@ -189,8 +189,9 @@ class Planner {
   /// A hidden key is one that the user may not read, so it may exist although `now` is null.
   void compare(Record&& record, const StoredItem* now, bool is_hidden = false) {
     const bool exists = now != nullptr;
-    if (exists && is_unchanged(record, *now)) return plan_.add_unchanged();
-    Change change{.action = exists ? Action::kUpdate : Action::kCreate};
+    if (exists && (options_.if_absent || is_unchanged(record, *now))) return plan_.add_unchanged();
+    Change change{.action = exists ? Action::kUpdate : Action::kCreate,
+                  .if_absent = options_.if_absent};
     if (exists && options_.keep_old_values) change.before = now->value;
     if (record.lease != 0 && source_.options().leased == LeasedKeys::kSkip) {
       change.action = Action::kSkip;
@@ -209,9 +210,9 @@ class Planner {
     }
     if (options_.keeps_lifetimes) {
       const bool may_have_ttl = exists ? now->revision <= ttls_unknown_until_ : is_hidden;
-      if (exists) record.lease = now->lease;
+      if (exists && !keeps_ttls_) record.lease = now->lease;  // Naming it needs the right `lease`.
       change.keeps_lifetime =
-          record.lease != 0 || (exists && now->ttl_ms != 0) || (may_have_ttl && keeps_ttls_);
+          (exists && (now->lease != 0 || now->ttl_ms != 0)) || (may_have_ttl && keeps_ttls_);
     }
     change.record = std::move(record);
     plan_.add(change);
@@ -260,6 +261,7 @@ void Plan::add(const Change& change) {
   changes_.append_sized(change.before);
   changes_.append_number(static_cast<std::uint64_t>(change.removes));
   changes_.append_number(change.keeps_lifetime ? 1 : 0);
+  changes_.append_number(change.if_absent ? 1 : 0);
 }
 
 Change Plan::read_change(SpoolReader& reader) const {
@@ -270,6 +272,7 @@ Change Plan::read_change(SpoolReader& reader) const {
   change.before = reader.sized();
   change.removes = static_cast<Removal>(reader.number());
   change.keeps_lifetime = reader.number() != 0;
+  change.if_absent = reader.number() != 0;
   if (lease_of_ && change.record.lease != 0) change.record.lease = lease_of_(change.record);
   return change;
 }

@@ -27,6 +27,7 @@ struct Change {
   std::string before;  // the present value, if PlanOptions::keep_old_values asks for it
   Removal removes = Removal::kNothing;
   bool keeps_lifetime = false;  // The record has the key's present lease, or else its ttl stays.
+  bool if_absent = false;       // It is not written if the key exists by then.
 };
 
 struct PlanOptions {
@@ -34,6 +35,7 @@ struct PlanOptions {
   bool keep_old_values = false;
   bool from_folder = false;      // A prune then keeps the keys that no folder can give.
   bool keeps_lifetimes = false;  // The source cannot state any.
+  bool if_absent = false;        // A key that exists counts as unchanged.
 };
 
 class Plan {

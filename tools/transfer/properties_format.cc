@@ -1,5 +1,4 @@
-// Reads a .properties file as Java does. A name without = or : behind it is refused, because such
-// a line more likely belongs to another format.
+// Reads a .properties file as Java does.
 #include <algorithm>
 #include <charconv>
 #include <utility>
@@ -77,9 +76,8 @@ void read_properties(TextInput& text, const RecordSink& sink) {
     std::string_view rest = property;
     std::string key = take_unescaped(rest, "=: \t\f", line);
     drop_leading_blanks(rest);
-    if (key.empty() || !(rest.starts_with('=') || rest.starts_with(':')))
-      throw BadInput(line, "expected NAME=VALUE or NAME: VALUE, with a name that has no blanks");
-    rest.remove_prefix(1);
+    if (key.empty()) throw BadInput(line, "expected a name before the = or :");
+    if (rest.starts_with('=') || rest.starts_with(':')) rest.remove_prefix(1);
     drop_leading_blanks(rest);
     sink({.key = std::move(key), .value = take_unescaped(rest, "", line), .line = line});
   }

@@ -112,8 +112,15 @@ StoredItem* Listing::peek() {
 void Listing::fetch() {
   page_.clear();
   at_ = 0;
-  const auto answer = session_.get("/v1/kv?" + query_ + "&limit=" + std::to_string(limit_) +
-                                   (cursor_.empty() ? "" : "&cursor=" + percent_encode(cursor_)));
+  const std::string target = "/v1/kv?" + query_ + "&limit=" + std::to_string(limit_) +
+                             (cursor_.empty() ? "" : "&cursor=" + percent_encode(cursor_));
+  boost::json::object answer;
+  try {
+    answer = session_.get(target);
+  } catch (const RequestFailure& failure) {
+    if (!has_lost_snapshot(target, failure.answer)) throw;
+    answer = session_.get(target + "&allow_changes=true");  // has_moved() will tell.
+  }
   // An answer that cannot be read must not pass for the end of the list.
   if (!answer.contains("items") || !answer.contains("next"))
     throw Failure("a node has sent something else than a page of the list");

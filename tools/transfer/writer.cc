@@ -44,10 +44,22 @@ void append_operand(std::string& body, std::string_view name, std::string_view b
   body.append(1, '"').append(name).append("_base64\":\"").append(http::encode_base64(bytes)) += '"';
 }
 
-/// Sends one transaction and returns its revision. Its branch "else" is checked, but never runs.
-std::uint64_t send_transaction(Session& session, std::span<const Change> changes,
-                               const std::string& branch = "then") {
-  std::string body = "{\"" + branch + "\":[";
+/// Returns the member "if" and a comma, or nothing if no change has a condition.
+std::string conditions_of(std::span<const Change> changes) {
+  std::string list;
+  for (const Change& change : changes) {
+    if (!change.if_absent) continue;
+    append_operand(list += list.empty() ? "{" : ",{", "key", change.record.key);
+    list += R"(,"exists":false})";
+  }
+  return list.empty() ? list : R"("if":[)" + list + "],";
+}
+
+/// Sends one transaction and returns its revision, or nothing if a key exists that must be absent.
+/// With the branch "else" it has no conditions, so it is checked but never runs.
+std::optional<std::uint64_t> send_transaction(Session& session, std::span<const Change> changes,
+                                              const std::string& branch = "then") {
+  std::string body = '{' + (branch == "then" ? conditions_of(changes) : "") + '"' + branch + "\":[";
   for (const Change& change : changes) {
     const bool deletes = change.action == Action::kDelete;
     append_operand(body += '{', deletes ? "delete" : "put", change.record.key);
@@ -62,12 +74,13 @@ std::uint64_t send_transaction(Session& session, std::span<const Change> changes
   body.back() = ']';
   body += '}';
   try {
-    const std::string answer = session.send(
+    const auto answer = json_object(session.send(
         {"POST",
          "/v1/txn",
          {{"Idempotency-Key", random_idempotency_key()}, {"Content-Type", "application/json"}},
-         std::move(body)});
-    return json_number(json_object(answer), "revision");
+         std::move(body)}));
+    if (json_text(answer, "succeeded") == "false") return std::nullopt;
+    return json_number(answer, "revision");
   } catch (const RequestFailure& failure) {
     const bool is_to_blame = failure.answer.kind == Answer::Kind::kResponse && changes.size() == 1;
     throw RequestFailure(failure.answer, is_to_blame ? place_of(changes[0].record) : "");
@@ -81,19 +94,19 @@ bool needs_smaller_transactions(const RequestFailure& failure) {
          code == "key_too_large" || code == "key_empty" || code == "lease_not_found";
 }
 
-/// Halves a batch until the cluster takes it, since its limits are only assumed.
-/// `written` gets each part and its revision.
+/// Halves a batch until the cluster takes it, since its limits are only assumed. That also singles
+/// out the keys that are no longer absent. `written` gets each part and its revision.
 template <class Sink>
 void write_in_halves(Session& session, std::span<const Change> changes, const Sink& written) {
-  std::uint64_t revision = 0;
   try {
-    revision = send_transaction(session, changes);
+    if (const auto revision = send_transaction(session, changes))
+      return written(changes, *revision);
   } catch (const RequestFailure& failure) {
     if (changes.size() == 1 || !needs_smaller_transactions(failure)) throw;
-    write_in_halves(session, changes.first(changes.size() / 2), written);
-    return write_in_halves(session, changes.subspan(changes.size() / 2), written);
   }
-  written(changes, revision);
+  if (changes.size() == 1) return;
+  write_in_halves(session, changes.first(changes.size() / 2), written);
+  write_in_halves(session, changes.subspan(changes.size() / 2), written);
 }
 
 /// The changes that a node's limits or the user's rights are most likely to refuse.
@@ -287,19 +300,26 @@ void announce_several_transactions(const Plan& plan, bool atomic) {
 
 Written write_plan(Session& session, const Plan& plan, bool atomic) {
   if (plan.writes() == 0) return {};
+  bool is_overtaken = false;
   if (fits_one_transaction(plan)) {
     Batch all;
     plan.for_each([&all](Change&& change) {
       if (change.action != Action::kSkip) all.push_back(std::move(change));
     });
     try {
-      return {all.size(), 1, send_transaction(session, all)};
+      if (const auto revision = send_transaction(session, all)) return {all.size(), 1, *revision};
+      is_overtaken = true;
     } catch (const RequestFailure& failure) {
       if (all.size() == 1 || !needs_smaller_transactions(failure)) throw;
     }
   }
-  Extremes(plan).try_without_writing(session);
-  announce_several_transactions(plan, atomic);
+  if (is_overtaken) {
+    if (atomic) throw Failure("a key was created meanwhile. Nothing was written; run it again");
+    say("a key was created meanwhile, so the others are written in several transactions");
+  } else {
+    Extremes(plan).try_without_writing(session);
+    announce_several_transactions(plan, atomic);
+  }
   return write_in_batches(session, plan);
 }
 

@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import subprocess
+import tempfile
 import unittest
 
 from access import tls_test
@@ -59,7 +60,7 @@ class Tools:
         return wait_until(lambda: self.run(None, "auth", "init").stdout.strip(), 10, "auth init")
 
     def person(self, admin, name, *grants):
-        self.must(admin, "auth", "role", "set", name, *grants)
+        self.must(admin, "auth", "role", "set", name, *grants, "--all", "--neighbours")
         self.must(admin, "auth", "user", "set", name, name)
         return self.must(admin, "auth", "token", "create", name)
 
@@ -332,6 +333,19 @@ class Access(unittest.TestCase):
                 self.assertIn("a lease from before access control",
                               tools.run(ann, "lease", action, lease).stderr)
             tools.must(admin, "lease", "revoke", lease)
+
+    def test_an_import_keeps_a_lease_without_the_right_to_leases(self):
+        with Cluster(size=1) as cluster, tempfile.TemporaryDirectory() as folder:
+            tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
+            admin = tools.init()
+            ann = tools.person(admin, "ann", "read,write", "svc/")
+            lease = tools.must(admin, "lease", "grant", "10m", "--output", "raw")
+            tools.must(admin, "put", "svc/web", "up", "--lease", lease)
+            with open(os.path.join(folder, "web"), "w", encoding="ascii") as file:
+                file.write("down")
+            tools.must(ann, "import", folder, "--prefix", "svc/")
+            item = cluster.nodes[0].ask("GET", "/v1/kv/svc/web", headers=bearing(ann)).json()
+            self.assertEqual((item["value"], item["lease"]), ("down", lease))
 
     def test_a_node_is_ready_only_once_its_token_file_is_written(self):
         with Cluster(size=1) as cluster:

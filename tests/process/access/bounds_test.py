@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""The `start` and `end` of a prefix delete and of a transaction's list, over HTTP."""
+"""Which keys a list, a prefix delete, a grant or a quota covers, over HTTP and by kvctl."""
 import json
 import unittest
 
 from access.access_test import Tools, bearing
 from access.audit_test import AuditedCluster
-from cluster import Cluster
+from cluster import Cluster, wait_until
 
 KEYS = [f"log/{i}" for i in range(1, 6)]
 LIST = json.dumps({"then": [{"list": "log/", "start": "log/2", "end_base64": "bG9nLzQ="}]})
@@ -110,6 +110,111 @@ class Present(unittest.TestCase):
                 node.ask("PUT", "/v1/kv/a", b"v")
                 self.assertEqual(cluster.kvctl(*words)[0], 0, words)
                 self.assertEqual(node.ask("GET", "/v1/kv/a").status, 404)
+
+    def test_a_list_or_a_delete_without_a_limit_covers_all_keys_or_fails(self):
+        with Cluster(size=1, flags=["--partitions", "2"]) as cluster:
+            node = cluster.nodes[0]
+
+            def txn(*operations):
+                return node.ask("POST", "/v1/txn", json.dumps({"then": operations}))
+            node.write("other", b"v")
+            txn(*({"put": f"log/{i}", "value": "v"} for i in range(2100)))
+            self.assertEqual(len(keys_at(node)), 2100)
+            self.assertEqual(len(txn({"list": "log/"}).json()["results"][0]["items"]), 2100)
+            refused = txn({"list": "log/"}, {"delete": "other"}).json()
+            self.assertEqual((refused["code"], refused["committed"]), ("bad_request", "no"))
+
+            first = node.ask("GET", "/v1/kv?prefix=log/&limit=1").json()
+            later = node.ask("GET", "/v1/kv?prefix=log/&cursor=" + first["next"]).json()
+            self.assertEqual(len(later["items"]), 100)
+            deleted = node.ask("DELETE", "/v1/kv?prefix=log/").json()
+            self.assertEqual((deleted["deleted"], deleted["next"], keys_at(node)), (2100, None, []))
+
+            for i in range(101):
+                node.ask("PUT", f"/v1/locks/l{i}?ttl=600")
+                node.ask("POST", "/v1/leases", '{"ttl":600}')
+            for noun in ("locks", "leases"):
+                self.assertEqual(len(node.ask("GET", "/v1/" + noun).json()[noun]), 101)
+
+            for i in range(9):
+                node.write(f"log/{i}", b"v" * 1_000_000)
+            self.assertEqual(node.ask("GET", "/v1/kv?prefix=log/").json()["code"], "too_large")
+
+    def test_a_delete_that_cannot_reach_a_partition_says_that_it_is_partial(self):
+        with Cluster(3, ["--partitions", "3", "--replicas", "1", "--timeout", "1s"]) as cluster:
+            node, lost = cluster.leader(0), cluster.leader(2)
+            self.assertIsNot(node, lost)
+            for i in range(30):
+                node.write(f"log/{i}", b"v")
+            lost.kill()
+            self.assertEqual(node.ask("DELETE", "/v1/kv?prefix=log/").json().get("committed"),
+                             "partial")
+
+    def test_a_later_page_is_of_the_same_moment_or_fails(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            for key in KEYS:
+                node.write(key, b"old")
+            first = "/v1/kv?prefix=log/&limit=2"
+            later = f"{first}&cursor={node.ask('GET', first).json()['next']}"
+            node.stop()
+            cluster.start()
+            node.write("log/3", b"new")
+            for level in ("linearizable", "lease"):
+                self.assertEqual(node.ask("GET", f"{later}&consistency={level}").status, 410)
+            for leave in ("allow_changes=true", "consistency=eventual"):
+                self.assertEqual(node.ask("GET", f"{later}&{leave}").json()["items"][0]["value"],
+                                 "new")
+
+    def test_an_unset_variable_gives_no_right_and_no_quota_on_all_keys(self):
+        with Cluster(size=1) as cluster:
+            node = cluster.nodes[0]
+            role, grant = "/v1/auth/roles/shop", {"prefix": "", "rights": ["admin"]}
+            wait_until(lambda: node.ask("PUT", role).status == 200, 10, "the role is made")
+            for request in (("PUT", role, json.dumps({"grants": [grant]})),
+                            ("POST", role, json.dumps({"add": [grant | {"all": False}]})),
+                            ("PUT", "/v1/quotas?prefix=", '{"keys_max":1}'),
+                            ("PUT", "/v1/quotas?prefix=&all=", '{"keys_max":1}'),
+                            ("DELETE", "/v1/quotas?prefix=")):
+                self.assertIn("if you mean all keys", node.ask(*request).body.decode(), request)
+            for words in (("auth", "role", "set", "shop", "read", ""),
+                          ("auth", "role", "grant", "shop", "admin", ""),
+                          ("quota", "set", "", "--keys", "1"), ("quota", "remove", "")):
+                self.assertIn("add --all", cluster.kvctl(*words, "--neighbours")[2])
+                self.assertEqual(cluster.kvctl(*words, "--all")[0], 0, words)
+            self.assertEqual(node.ask("GET", role).json()["roles"][0]["grants"],
+                             [{"prefix": "", "rights": ["read", "admin"]}])
+
+    def test_kvctl_covers_the_neighbours_of_a_prefix_only_if_it_is_told_to(self):
+        with Cluster(size=1, flags=["--history", "10m"]) as cluster:
+            node = cluster.nodes[0]
+            node.write("other", b"v")
+            then = str(node.get("other").json()["mod_revision"])
+            for words in (("auth", "role", "set", "one", "read", "tenant1"),
+                          ("auth", "role", "grant", "one", "write", "a/", "write", "café"),
+                          ("quota", "set", "tenant1", "--keys", "9"),
+                          ("undo", "tenant1", "--to", then), ("del", "--prefix", "tenant1"),
+                          ("txn", "delete_prefix tenant1")):
+                node.write("tenant10/key", b"v")
+                for flags in ((), ("--all",)):
+                    self.assertEqual(cluster.kvctl(*words, *flags)[0], 2, words)
+                self.assertEqual(node.get("tenant10/key").status, 200)
+                self.assertEqual(cluster.kvctl(*words, "--neighbours")[0], 0, words)
+
+    def test_a_revocation_that_succeeds_has_ended_the_right(self):
+        with Cluster(size=1) as cluster:
+            tools = Tools("--endpoints", f"127.0.0.1:{cluster.nodes[0].http_port}")
+            admin = tools.init()
+            tools.must(admin, "put", "shop/cards/1", "4111")
+            ann = tools.person(admin, "ann", "read", "shop/")
+            narrow = tools.run(admin, "auth", "role", "revoke", "ann", "read", "shop/cards/")
+            self.assertEqual(narrow.returncode, 1)
+            self.assertIn("its grant on 'shop/'", narrow.stderr)
+            for prefix in ("shop", ""):
+                tools.must(admin, "auth", "role", "grant", "ann", "read", "shop/")
+                tools.must(ann, "get", "shop/cards/1")
+                tools.must(admin, "auth", "role", "revoke", "ann", "read", prefix)
+                self.assertIn("forbidden", tools.run(ann, "get", "shop/cards/1").stderr)
 
 
 if __name__ == "__main__":

@@ -84,7 +84,7 @@ class Quotas(unittest.TestCase):
             for i in range(6):
                 one.write(f"shop/old{i}", b"v")
             then = one.get("shop/old5").json()["mod_revision"]
-            self.assertEqual(cluster.kvctl("del", "--prefix", "shop/old")[0], 0)
+            self.assertEqual(cluster.kvctl("del", "--prefix", "shop/old", "--neighbours")[0], 0)
             self.assertEqual(cluster.kvctl("quota", "set", "shop/", "--keys", "20")[0], 0)
             for i in range(20):
                 cluster.nodes[i % 3].write(f"shop/{i}", b"v")
@@ -95,7 +95,7 @@ class Quotas(unittest.TestCase):
             txn = json.dumps({"then": [{"put": "shop/new", "value": "v"}]})
             self.assertTrue(is_full(two.put("shop/new", b"v")))
             self.assertTrue(is_full(three.ask("POST", "/v1/txn", txn)))
-            status, _, said = cluster.kvctl("undo", "shop/old", "--to", str(then))
+            status, _, said = cluster.kvctl("undo", "shop/old", "--neighbours", "--to", str(then))
             self.assertEqual((status, "quota_exceeded" in said), (1, True), said)
 
             for node in cluster.nodes:
@@ -108,7 +108,8 @@ class Quotas(unittest.TestCase):
             two.write("shop/new", b"v")
             self.assertNotIn(b"shop", one.ask("GET", "/metrics").body)
             self.assertEqual(cluster.kvctl("quota", "remove", "shop/")[0], 0)
-            self.assertEqual(cluster.kvctl("undo", "shop/old", "--to", str(then))[0], 0)
+            self.assertEqual(
+                cluster.kvctl("undo", "shop/old", "--neighbours", "--to", str(then))[0], 0)
 
     def test_a_request_that_makes_no_sense_is_told_why(self):
         with Cluster(size=1) as cluster:

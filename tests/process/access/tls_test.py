@@ -130,7 +130,7 @@ class Tls(unittest.TestCase):
                 listed = ",".join(f"{scheme}://127.0.0.1:{port}" for port in ports)
                 for words in (("put", "k", "v"), ("watch", "k", "--after", "0", "--count", "1"),
                               ("backup", os.path.join(cluster.dir, scheme)),
-                              ("del", "--prefix", "k")):
+                              ("del", "--prefix", "k/")):
                     ran = kvctl(listed, *words)
                     self.assertEqual(ran.returncode, 0, ran.stderr)
             for mixed in (f"http://127.0.0.1:{plain},https://127.0.0.1:{secure}",

@@ -332,8 +332,13 @@ class Restores(Story):
             self.write(cluster, **since)
             pathlib.Path(cluster.dir, "shipped").symlink_to(self.dir)
             recipe = re.sub(r"--at \S+", f"--at {before}", recipe)
-            pruning = re.sub(r".*>>.*\n", "", recipe).replace("--last-wins", "--last-wins --prune")
-            for script, expected in ((recipe, old | since), (pruning, old | beside)):
+            pruning = recipe.replace("--if-absent", "--prune")
+            # A client pays an order, and deletes another, just before the import.
+            racing = recipe.replace("kvctl import", "kvctl txn 'put orders/2 paid' "
+                                    "'delete orders/3'; kvctl import")
+            for script, expected in ((recipe, old | since),
+                                     (racing, old | beside | {"orders/2": "paid"}),
+                                     (pruning, old | beside)):
                 subprocess.run(["bash", "-ec", f"rm -rf before\n{script}"],
                                env={"PATH": os.path.abspath(BIN) + os.pathsep + os.environ["PATH"],
                                     "CAIRN_ENDPOINTS": f"http://{node.host}:{node.http_port}"},

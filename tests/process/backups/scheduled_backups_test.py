@@ -262,7 +262,8 @@ class Restore(WithFolder):
             for form in forms:
                 self.assertEqual(must(old, "get", "k", "--at", form, "--output", "raw"), "then")
                 self.assertIn("then", must(old, "export", "k", "--at", form))
-                self.assertIn("revert", must(old, "undo", "k", "--to", form, "--dry-run"))
+                self.assertIn("revert", must(old, "undo", "k", "--neighbours", "--to", form,
+                                             "--dry-run"))
                 self.assertEqual(self.restore(1, "--at", form)[1], "")
             moment()
             for ago in ("1ms", "-1ms"):
@@ -282,7 +283,7 @@ class Restore(WithFolder):
             admin = ("--token", self.call(old.nodes[0], "POST", "auth/init")["token"])
             self.assertIn("needs the prefix ''",
                           old.kvctl("auth", "role", "set", "copier", "backup", "a/", *admin)[2])
-            must(old, "auth", "role", "set", "copier", "backup", "", *admin)
+            must(old, "auth", "role", "set", "copier", "backup", "", "--all", *admin)
             must(old, "auth", "user", "set", "cron", "copier", *admin)
             cron = ("--token", must(old, "auth", "token", "create", "cron", *admin))
             must(old, "backup", str(self.dir / "backup"), *cron)

@@ -6,7 +6,7 @@ import shlex
 import subprocess
 import unittest
 
-from commands.transfer_test import Transfer, encoded, lines
+from commands.transfer_test import Intercepting, Transfer, encoded, lines, numbered
 
 
 class Reading(Transfer):
@@ -86,19 +86,27 @@ class EnvFiles(Reading):
 
     def test_a_properties_file_is_read_as_java_reads_it(self):
         given = ('! note \\\nurl=http\\://db\n# note\n\n  a\\ b\\=c : caf\\u00e9 \\ud83d\\ude00\r\n'
-                 'list = a,\\\n   #b\\n\ndir=C\\:\\\\\nquoted="x" # kept\nempty=')
+                 'list = a,\\\n   #b\\n\ndir=C\\:\\\\\nquoted="x" # kept\nempty=\n'
+                 'log.level \t debug now\nbare\ntwice = = 1')
         expected = {"url": "http://db", "a b=c": "café 😀", "list": "a,#b\n", "dir": "C:\\",
-                    "quoted": '"x" # kept', "empty": ""}
+                    "quoted": '"x" # kept', "empty": "", "log.level": "debug now", "bare": "",
+                    "twice": "= 1"}
         (self.folder / "app.properties").write_bytes(given.encode())
         self.assertEqual(self.read("", "app.properties"), expected)
         self.assertEqual(self.read(given, "--format", "properties"), expected)
-        for wrong, saying in (("a=1\n[db]\n", "line 2: expected NAME=VALUE"),
+        for wrong, saying in (("a=1\n=2\n", "line 2: expected a name"),
                               ("a=C:\\users", "escape is incomplete"),
                               ("a=\\udc00", "half of a surrogate"), (b"a=caf\xe9", "not UTF-8")):
             self.refused(wrong, "--format", "properties", saying=saying)
 
 
 class JsonFiles(Reading):
+    def test_a_list_whose_values_all_look_like_base64_needs_its_format(self):
+        given = '[{"key":"colour","value":"Ymx1ZQ=="}]'
+        self.refused(given, saying="--format consul to decode them, or --format json")
+        self.assertEqual(self.read(given, "--format", "consul"), {"colour": "blue"})
+        self.assertEqual(self.read(given, "--format", "json"), {"colour": "Ymx1ZQ=="})
+
     def test_settings_may_have_comments(self):
         given = ('/* about\n[all] */ // more\n{ // the web\n "Web": {"Url": "http://a/*b*/",},\n'
                  ' "Ports": [80/* plain */, 443,], "On": true// last\n}\n// end')
@@ -326,8 +334,6 @@ class Tables(Reading):
         for given in (json.dumps(pairs), json.dumps(pairs[::-1], indent=2)):
             self.assertEqual(self.read(given), expected)
             self.assertNotIn("warning", self.said)
-        self.assertEqual(self.read('[{"key":"a","value":"MQ=="}]'), {"a": "MQ=="})
-        self.assertIn("--format consul decodes them", self.said)
         self.refused('[{"key":"a"}]', saying='the field "value" is missing')
 
     def test_yaml_and_ini_are_named_with_a_way_to_convert_them(self):
@@ -361,19 +367,39 @@ class Folders(Reading):
 
 
 class Pruning(Transfer):
-    def test_a_prefix_that_is_empty_or_lacks_its_slash_needs_all(self):
+    def test_a_prefix_that_is_empty_or_lacks_its_slash_needs_a_flag(self):
         before = {"app/OLD": "1", "app-dev/A": "1", "billing": "1"}
         self.load(lines(before.items()))
         source = lines([("app/A", "2")])
-        self.refused("A=2", "--prefix", "app", "--prune", saying='would delete "app-dev/A"')
-        self.refused(source, "--within", "app", "--prune", saying='would delete "app-dev/A"')
-        self.refused("A=2", "--prefix", "app-dev", "--prune", saying='would create "app-devA"')
+        for flags in (("--prefix", "app"), ("--within", "app"), ("--within", "app", "--all")):
+            self.kvctl("import", *flags, "--prune", given=source, status=2)
+            self.assertIn("add --neighbours", self.said)
         for flags in (("--within", "", "--prune"), ("--prefix", ""), ("--all",)):
             self.kvctl("import", *flags, given=source, status=2)
         self.assertEqual(self.texts(""), before)
-        self.assertEqual(self.load(source, "--within", "app", "--prune", "--all")["deleted"], 2)
+        pruned = self.load(source, "--within", "app", "--prune", "--neighbours")
+        self.assertEqual(pruned["deleted"], 2)
         self.load(source, "--within", "", "--prune", "--all")
         self.assertEqual(self.texts(""), {"app/A": "2"})
+
+
+class IfAbsent(Transfer):
+    def test_a_key_that_exists_or_is_created_meanwhile_stays(self):
+        for count in (5, 1100):  # one transaction, and several
+            prefix = f"if{count}/"
+            self.put(prefix + "00001", "there")
+            proxy = Intercepting(self, "/v1/txn", lambda: self.put(prefix + "00003", "faster"))
+            done = self.load(lines(numbered(prefix, count)), "--if-absent", *proxy.flags)
+            self.assertEqual((done["created"], done["unchanged"]), (count - 2, 2))
+            self.assertEqual(self.texts(prefix),
+                             dict(numbered("", count)) | {"00001": "there", "00003": "faster"})
+
+    def test_an_atomic_one_that_is_overtaken_writes_nothing(self):
+        proxy = Intercepting(self, "/v1/txn", lambda: self.put("at/b", "faster"))
+        self.refused("a=1\nb=2", "--prefix", "at/", "--if-absent", "--atomic", *proxy.flags,
+                     saying="Nothing was written")
+        self.assertEqual(self.texts("at/"), {"b": "faster"})
+        self.kvctl("import", "--prefix", "at/", "--if-absent", "--prune", given="a=1", status=2)
 
 
 if __name__ == "__main__":

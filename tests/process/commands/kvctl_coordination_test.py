@@ -87,6 +87,13 @@ class OnePartition(Verbs):
         item = json.loads(self.kvctl("get", "kept/hits", "--output", "json"))
         self.assertTrue(item["value"] == "6" and 500 < item["ttl"] <= 600, item)
 
+    def test_a_ttl_of_zero_is_refused(self):
+        for words in (("put", "zero/k", "v", "--ttl", "0s"), ("txn", "put zero/k v ttl 0"),
+                      ("txn", "add zero/k 1 ttl 0s")):
+            self.kvctl(*words, status=2)
+            self.assertIn("ttl", self.said)
+        self.assertEqual(self.items("zero/"), {})
+
     def test_txn_lines_compare_numbers_and_add_with_a_ttl(self):
         take = ("txn", "if number(n/stock) >= 10", "add n/stock -10", "add n/hits 1 ttl 60")
         self.put("n/stock", "9")
@@ -232,7 +239,7 @@ class OnePartition(Verbs):
         self.assertEqual((first.returncode, second.wait(TIMEOUT_SECONDS)), (7, 0))
         self.kvctl("put", "j", "1", "--fence", fence, status=1)
         self.assertIn("stale_token", self.said)
-        self.kvctl("del", "--prefix", "j", "--fence", fence, status=1)
+        self.kvctl("del", "--prefix", "j", "--neighbours", "--fence", fence, status=1)
         self.assertEqual(self.items("j"), {"j": "2"})
         self.kvctl("lock", "job", "--", "no-such-program", status=127)
         self.kvctl("lock", "job", "--no-such-flag", "--", "true", status=125)

@@ -146,7 +146,7 @@ class Requests(unittest.TestCase):
             self.kvctl("history", time)
             self.kvctl("config", "set", "watch_window", time)
             for words in (["get", "key", "--at"], ["scan", "--at"], ["export", "k", "--at"],
-                          ["undo", "k", "--dry-run", "--to"]):
+                          ["undo", "k", "--neighbours", "--dry-run", "--to"]):
                 self.kvctl(*words, time, refusal="compacted|key_not_found")
         self.token = self.ask("POST", "/v1/auth/init", {"ttl": "1h30m"})["token"]
         for time in TIMES:

@@ -185,7 +185,7 @@ class Gets(Case):
             self.assertEqual(get(connection, "/v1/kv/app/k?raw", **ann), (200, b"v"))
             self.assertEqual(get(connection, "/v1/kv/app/k")[0], 401)
             self.assertEqual(get(connection, "/v1/kv/other", **ann)[0], 403)
-        tools.must(admin, "auth", "role", "set", "ann", "read", "other")
+        tools.must(admin, "auth", "role", "set", "ann", "read", "other/")
         for connection in connections:
             self.assertEqual(get(connection, "/v1/kv/app/k", **ann)[0], 403)
 
