@@ -53,6 +53,14 @@ class Recipes(unittest.TestCase):
         self.sh(script.replace("kvctl undo", "kvctl put config0 new; kvctl undo", 1))
         self.assertEqual(read_all(self.node), EXAMPLE | {"config/mode": "safe", "config0": "new"})
 
+    def test_a_conditional_write_is_not_sent_without_its_condition(self):
+        cluster(self.stage)
+        for status in (0, 28):  # The read has got no ETag, while another client has written.
+            self.sh('curl() { case "$*" in *PUT*) command curl "$@";; *) : > etag\n'
+                    f"kvctl put counter 50; return {status};; esac; }}\n"
+                    f"({recipe('http.md', 'If-Match')}) || true")
+            self.assertEqual(read_all(self.node)["counter"], "50")
+
     def test_a_delete_by_date_spares_newer_and_neighbouring_keys(self):
         cluster(self.stage)
         kept = dict.fromkeys(("log", "log/2025", "log/2025-01-01", "log/2026", "login/2024"), "v")
