@@ -1,7 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 
 # Cap'n Proto's package looks for libatomic with the C compiler, so C is enabled beside C++.
-project(cairn VERSION 0.10.0 LANGUAGES C CXX
+project(cairn VERSION 0.11.0 LANGUAGES C CXX
         DESCRIPTION "An embedded key-value store with Raft replication")
 
 include(cmake/CairnProject.cmake)

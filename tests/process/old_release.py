@@ -25,6 +25,7 @@ from cluster import HERE, Cluster, Node, free_ports, wait_until
 
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "6c6af68", "3cf798d", "7eaad2bf", "63f4cf4a", "4f4d1fe0"
 SIXTH, SEVENTH, EIGHTH, NINTH = "fa13db68", "02a2d591", "b518b176", "01b90243"
+TENTH = "3ba00183"
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 
 
@@ -37,10 +38,11 @@ def build(commit, directory):
     # The files get the commit's time, so a second run compiles nothing.
     subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
     # Without optimisation it builds several times faster, and it is fast enough. Debian 12's
-    # Cap'n Proto lets no newer compiler build these releases.
+    # Cap'n Proto lets no newer compiler build the releases before the tenth.
+    compiler = [] if commit == TENTH else ["-DCMAKE_CXX_COMPILER=g++-12"]
     subprocess.run(["cmake", "-S", source, "-B", tree, "-G", "Ninja", "-DCAIRN_TESTS=OFF",
-                    "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0",
-                    "-DCMAKE_CXX_COMPILER=g++-12"], check=True)
+                    "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0", *compiler],
+                   check=True)
     jobs = str(len(os.sched_getaffinity(0)))
     subprocess.run(["cmake", "--build", tree, "--target", "kvd", "-j", jobs], check=True)
     return os.path.join(tree, "bin", "kvd")

@@ -174,6 +174,13 @@ EIGHTH_REQUESTS = (
     ("GET /v1/kv/slow Cairn-Timeout:soon", None),
     ("POST /v1/node/backup", None),  # This node has no schedule; scheduled_backup() has one.
 )
+# From 3ba00183 on.
+TENTH_REQUESTS = (
+    ("PUT /v1/kv/passing?keep_ttl=true", "2"),
+    ("POST /v1/txn Idempotency-Key:kept",
+     '{"then":[{"put":"passing","value":"3","keep_ttl":true}]}'),
+    ("DELETE /v1/kv?prefix=&start=z&all=true&limit=5", None),
+)
 
 
 def help_of(command: str) -> str:
@@ -225,7 +232,8 @@ def remember(members: dict[str, object], answer: dict) -> None:
 def routes(node: Node) -> Topics:
     members: dict[str, object] = {}
     for request, body in (*REQUESTS, *LATER_REQUESTS, *THIRD_REQUESTS, *FOURTH_REQUESTS,
-                          *FIFTH_REQUESTS, *SIXTH_REQUESTS, *SEVENTH_REQUESTS, *EIGHTH_REQUESTS):
+                          *FIFTH_REQUESTS, *SIXTH_REQUESTS, *SEVENTH_REQUESTS, *EIGHTH_REQUESTS,
+                          *TENTH_REQUESTS):
         method, target, *fields = (re.sub(r"\$(\w+)", lambda name: str(members[name[1]]), word)
                                    for word in request.split())
         answer = node.ask(method, target, body, dict(field.split(":") for field in fields))

@@ -17,7 +17,7 @@ from join_tests import listed_sources
 
 # Files that it had are not linted.
 FIRST_RELEASE = "6c6af68"
-NEWEST_RELEASE = "01b90243"
+NEWEST_RELEASE = "3ba00183"
 CLANG, CLANG_TIDY = "clang++-22", "clang-tidy-22"
 
 _PRECOMPILED = re.compile(r"-include (\S+/cmake_pch\.hxx) ")

@@ -97,7 +97,7 @@ TEST(Golden, ClusterOfAnOlderRelease_GoesOn_AtLevel10OrTheNewest) {
   }
 }
 
-void expect_coordination_of_second_release(Story& story) {
+void expect_coordination_of_second_release(Story& story, bool adds_kept_ttl) {
   const Item leased = *story.finish(story.world.get(1, "leased")).value().item;
   EXPECT_EQ(story.ask(2, LeaseRequest{.id = leased.lease}).value().keys,
             std::vector<std::string>{"leased"});
@@ -108,7 +108,9 @@ void expect_coordination_of_second_release(Story& story) {
     EXPECT_EQ(story.finish(story.world.put(1, key, "2", stale)).error().code, Errc::kStaleToken);
   }
   const Txn sale{.then = {TxnOp::add("shop/sold", 7)}, .idempotency_key = "sale"};
-  EXPECT_TRUE(story.ask(2, sale).value().replayed);
+  // Its key is still known. Releases before 0.10.0 logged it without keep_ttl, as another request.
+  const Result<TxnResult> again = story.ask(2, sale);
+  EXPECT_TRUE(adds_kept_ttl ? again.value().replayed : again.error() == Errc::kIdempotencyMismatch);
 }
 
 void expect_history_and_policy_of_second_release(Story& story) {
@@ -124,12 +126,12 @@ void expect_history_and_policy_of_second_release(Story& story) {
   EXPECT_EQ(ann.users.at(0).roles, std::vector<std::string>{"shop"});
 }
 
-void expect_every_table(Story& story) {
+void expect_every_table(Story& story, bool adds_kept_ttl = false) {
   auto items = all_items(story, 1);
   std::erase_if(items, [](const auto& item) { return item.first.starts_with("large/"); });
   for (const auto& [key, value] : kGoldenItems) EXPECT_EQ(items.at(key).value, value);
   EXPECT_EQ(items.size(), kGoldenItems.size() + 7);
-  expect_coordination_of_second_release(story);
+  expect_coordination_of_second_release(story, adds_kept_ttl);
   expect_history_and_policy_of_second_release(story);
 }
 
@@ -185,8 +187,9 @@ void load_whole_cluster(Story& story, const std::string& name, FeatureLevel leve
   }
 }
 
-void expect_tables_of_fourth_release(Story& story, const std::string& replace_after) {
-  expect_every_table(story);
+void expect_tables_of_fourth_release(Story& story, const std::string& replace_after,
+                                     bool adds_kept_ttl = false) {
+  expect_every_table(story, adds_kept_ttl);
   const std::vector<ConfigValue> settings{{"leader_node", "2"}, {"replace_after", replace_after}};
   EXPECT_EQ(story.ask(1, ConfigRequest{}).value().versions.at(0).values, settings);
 }
@@ -369,15 +372,16 @@ TEST(Golden, BackupOfTheFifthRelease_IsRestoredWithItsLargeValues_AtLevel10OrThe
   }
 }
 
-void expect_every_table_and_a_long_lease(const std::string& release) {
-  for (const FeatureLevel level : {kTenthLevel, kNewestLevel}) {
+void expect_every_table_and_a_long_lease(const std::string& release,
+                                         FeatureLevel lowest = kTenthLevel) {
+  for (FeatureLevel level = lowest; level <= kNewestLevel; ++level) {
     for (const bool restores : {false, true}) {
       Story story(level, 3);
       for (NodeId id = 1; id <= 3; ++id) story.world.offer_level(id, level);
       restores ? restore_golden(story, "backup-" + release)
                : load_whole_cluster(story, "cluster-" + release, level);
       ASSERT_TRUE(story.up() && story.at_level(level));
-      expect_tables_of_fourth_release(story, "1h");
+      expect_tables_of_fourth_release(story, "1h", lowest >= kEleventhLevel);
       expect_kept_result(story);
       expect_large_values(story);
       const Item counter = story.finish(story.world.get(1, "large/year")).value().item.value();
@@ -402,6 +406,10 @@ TEST(Golden, ClusterAndBackupOfTheEighthRelease_KeepEveryTable_AndALeaseOfAYear)
 
 TEST(Golden, ClusterAndBackupOfTheNinthRelease_KeepEveryTable_AndALeaseOfAYear) {
   expect_every_table_and_a_long_lease("01b90243");
+}
+
+TEST(Golden, ClusterAndBackupOfTheTenthRelease_KeepEveryTable_AndALeaseOfAYear) {
+  expect_every_table_and_a_long_lease("3ba00183", kEleventhLevel);
 }
 
 TEST(Golden, LogOfVersion1_IsDumped) {

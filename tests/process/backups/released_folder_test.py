@@ -8,7 +8,7 @@ import unittest
 
 from cluster import BIN, HERE, Cluster, wait_until
 from backups.continuous_backup_test import items_of, kvctl
-from old_release import EIGHTH, NINTH, SEVENTH
+from old_release import EIGHTH, NINTH, SEVENTH, TENTH
 
 GOLDEN = os.path.join(HERE, "../kv/offline/golden/changes-")
 ITEMS = {"a": "1", "c": "5", "d": "1", "e": "1"}
@@ -76,6 +76,10 @@ class OfEighthRelease(ReleasedFolder, unittest.TestCase):
 
 class OfNinthRelease(ReleasedFolder, unittest.TestCase):
     release, flags = NINTH, ("--backup-ship", "true")
+
+
+class OfTenthRelease(ReleasedFolder, unittest.TestCase):
+    release, flags = TENTH, ("--backup-ship", "true")
 
 
 if __name__ == "__main__":

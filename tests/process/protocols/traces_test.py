@@ -13,7 +13,7 @@ from unittest import mock
 
 from cluster import BIN, HERE, PATIENCE, Cluster, free_ports, wait_until
 from collector import Collector
-from old_release import NINTH, MixedCluster
+from old_release import TENTH, MixedCluster
 
 CALLER = "00f067aa0ba902b7"
 KEY = "/v1/kv/private-key"
@@ -211,7 +211,7 @@ class OneNode(unittest.TestCase):
 
 class BesideTheLastRelease(unittest.TestCase):
     def test_a_leader_of_that_release_has_its_phases_in_the_trace(self):
-        collector, cluster = self.enterContext(Collector()), MixedCluster(NINTH, [])
+        collector, cluster = self.enterContext(Collector()), MixedCluster(TENTH, [])
         new = cluster.nodes[0]
         new.old, new.own_flags = False, ["--otlp-endpoint", collector.url]
         with cluster:

@@ -7,8 +7,8 @@ import tempfile
 import unittest
 
 from cluster import wait_until
-from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, THIRD,
-                         MixedCluster, old_kvctl)
+from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, SIXTH, TENTH,
+                         THIRD, MixedCluster, old_kvctl)
 from releases.upgrade_test import NEWEST, levels, refused_start
 
 
@@ -55,6 +55,9 @@ class StartedByMistake(unittest.TestCase):
             self.assertEqual(files(), before)
         self.expect_to_serve(cluster)
 
+    def test_at_level_11_the_tenth_release_serves(self):
+        self.expect_to_serve(self.split_cluster(), TENTH)
+
     def test_held_at_level_10_the_eighth_release_serves(self):
         self.expect_to_serve(self.split_cluster("--feature-level", "10"), EIGHTH)
 
@@ -68,6 +71,9 @@ class BackByARestore(unittest.TestCase):
 
     def test_the_ninth_release_restores_a_backup_and_change_files_of_level_11(self):
         self.expect_restores(NINTH)
+
+    def test_the_tenth_release_restores_them_too(self):
+        self.expect_restores(TENTH)
 
     def expect_restores(self, release):
         folder = self.enterContext(tempfile.TemporaryDirectory())
