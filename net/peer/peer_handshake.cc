@@ -71,6 +71,9 @@ void PeerSet::Impl::on_hello(Link& link, DecodedFrame frame) {
     known->second.trouble = "tls_wrong_node";
     return reject(link.id, "certificate");
   }
+  // A node that was never added may claim this one as a member only with a node's certificate.
+  if (!peers.contains(frame.from) && !transport.speaks_for(link.id, frame.from, hello.peer))
+    hello.receiver = Hello::Receiver::kStranger;
   if (link.asks) return reject(link.id, "unexpected");  // only an answer may come
   if (!link.dialled) emit([hello](PeerEvents& e) { e.on_dialled(hello); });
   if (!link.dialled && options.self < frame.from) return on_question(link, frame);
@@ -109,9 +112,8 @@ void PeerSet::Impl::on_question(Link& link, const DecodedFrame& frame) {
     return;
   }
   ++metrics.frames_rejected["hello"];
-  // Who belongs elsewhere sees it by the id of our cluster; a node that belongs nowhere yet has
-  // nothing to say.
-  const Verdict verdict = cluster_id != 0 && fits ? Verdict::kUnknownNode : Verdict::kBusy;
+  // A node that belongs nowhere yet has nothing to say.
+  const Verdict verdict = cluster_id == 0 ? Verdict::kBusy : *own_verdict(frame);
   refuse(link, events.reply_to_refused(std::get<Hello>(frame.message), verdict));
 }
 
@@ -159,7 +161,8 @@ void PeerSet::Impl::on_hello_reply(Link& link, const HelloReply& reply, std::uin
   // The peer runs, so the reason for which an earlier connection failed holds no more.
   if (const auto known = peers.find(link.peer); known != peers.end())
     known->second.trouble = "not_admitted";
-  const PeerRefusal refusal{reply.verdict, theirs, reply.successor, reply.access_control};
+  const PeerRefusal refusal{reply.verdict, theirs, reply.successor, reply.access_control,
+                            reply.stranger};
   emit([from = link.peer, refusal](PeerEvents& e) { e.on_refused(from, refusal); });
   drop(id);
 }

@@ -22,6 +22,7 @@ struct PeerRefusal {
   std::uint64_t cluster_id = 0;  // that the peer belongs to; 0: none
   std::uint64_t successor = 0;   // HelloReply::successor
   bool access_control = false;   // HelloReply::access_control
+  bool stranger = false;         // HelloReply::stranger
   friend bool operator==(const PeerRefusal&, const PeerRefusal&) = default;
 };
 

@@ -84,11 +84,12 @@ bool decode(schema::Hello::Reader from, const FrameHeader& header, Hello& to) {
   to.suspended =
       std::min(static_cast<Hello::Suspended>(from.getSuspended()), Hello::Suspended::kMoved);
   to.receiver =
-      std::min(static_cast<Hello::Receiver>(from.getReceiver()), Hello::Receiver::kNeeded);
+      std::min(static_cast<Hello::Receiver>(from.getReceiver()), Hello::Receiver::kStranger);
   to.access_control = from.getAccessControl();
   return decode_boots(from, to) && decode(from.getFounding(), to.founding) &&
          decode_address(from.getHttp(), to.http) && decode_address(from.getClient(), to.client) &&
-         decode_address(from.getEtcd(), to.etcd) && decode_address(from.getZone(), to.zone);
+         decode_address(from.getEtcd(), to.etcd) && decode_address(from.getZone(), to.zone) &&
+         decode_address(from.getPeer(), to.peer);
 }
 
 bool decode(schema::HelloReply::Reader from, const FrameHeader&, HelloReply& to) {
@@ -97,6 +98,7 @@ bool decode(schema::HelloReply::Reader from, const FrameHeader&, HelloReply& to)
   to.verdict = static_cast<HelloReply::Verdict>(verdict);
   to.protocol = from.getProtocol();
   to.successor = from.getSuccessor();
+  to.stranger = from.getStranger();
   to.access_control = from.getAccessControl();
   return true;
 }

@@ -14,7 +14,7 @@ std::size_t words(const Hello& m) {
                   list_words<schema::BootNonce>(m.boots.size()) + words_of(m.http.size()) +
                   words_of(m.client.size()) + words_of(m.etcd.size()) + words_of(m.zone.size()) +
                   list_words<schema::Founder>(m.founding.founders.size());
-  n += m.recovered_batches.size();
+  n += m.recovered_batches.size() + words_of(m.peer.size());
   for (const Founder& founder : m.founding.founders) n += words_of(founder.address.size());
   return n;
 }
@@ -124,6 +124,7 @@ void encode(const Hello& m, const Envelope& e, std::string& out) {
     set_bytes(m.client, [&](auto data) { root.setClient(data); });
     set_bytes(m.etcd, [&](auto data) { root.setEtcd(data); });
     set_bytes(m.zone, [&](auto data) { root.setZone(data); });
+    set_bytes(m.peer, [&](auto data) { root.setPeer(data); });
   });
 }
 
@@ -132,6 +133,7 @@ void encode(const HelloReply& m, const Envelope& e, std::string& out) {
     root.setVerdict(static_cast<schema::Verdict>(m.verdict));
     root.setProtocol(m.protocol);
     root.setSuccessor(m.successor);
+    root.setStranger(m.stranger);
     root.setAccessControl(m.access_control);
   });
 }

@@ -33,6 +33,7 @@ struct Hello {
   receiver @20 :UInt8;
   addressDigest @21 :UInt64;
   addressesCorrected @22 :Bool;
+  peer @23 :Data;
 }
 
 enum Channel {
@@ -65,6 +66,7 @@ struct HelloReply {
   protocol @1 :UInt16;
   successor @2 :UInt64;
   accessControl @3 :Bool;
+  stranger @4 :Bool;
 }
 
 enum Verdict {

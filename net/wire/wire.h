@@ -75,6 +75,7 @@ struct Hello {
     kSpare,       // Each of its groups has a leader and a majority without it.
     kConnected,   // Some process is connected under its id.
     kNeeded,
+    kStranger,  // The sender has no cluster, was removed from it, or has no such member.
   };
 
   std::uint16_t protocol_min = kProtocolMin;
@@ -107,7 +108,15 @@ struct Hello {
   /// A hash of the addresses that the sender's record has for all but the receiver; 0: unsaid.
   std::uint64_t address_digest = 0;
   bool addresses_corrected = false;  // They were changed offline, and are not committed yet.
+  /// The sender's address in its cluster record, for a receiver that has no list; may be empty.
+  std::string peer{};
 };
+
+/// Says whether the sender takes part in a cluster that has the receiver as a member.
+[[nodiscard]] inline bool counts_receiver(const Hello& hello) {
+  return hello.founding.cluster_id != 0 && hello.suspended == Hello::Suspended::kNone &&
+         hello.receiver != Hello::Receiver::kStranger;
+}
 
 /// Says yes or why not; a refused connection is closed after it.
 struct HelloReply {
@@ -125,6 +134,7 @@ struct HelloReply {
   /// 0: none.
   std::uint64_t successor = 0;
   bool access_control = false;  // as in Hello, which a refusal may come without
+  bool stranger = false;        // as Hello::Receiver::kStranger
 };
 
 struct GroupMessage {

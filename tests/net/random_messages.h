@@ -96,6 +96,7 @@ inline Hello random_hello(Random& random) {
   if (random.flip()) m.recovered_batches.push_back(random.number());
   m.address_digest = random.number();
   m.addresses_corrected = random.flip();
+  m.peer = random.address();
   m.wall_ms = random.number();
   return m;
 }
@@ -233,7 +234,7 @@ inline bool same(const Hello& a, const Hello& b) {
     return std::tie(m.protocol_min, m.protocol_max, m.feature_level, m.channel, m.node, m.to,
                     m.incarnation, m.boot, m.nonce, m.boots, m.founding, m.http, m.frame_bytes_max,
                     m.wall_ms, m.client, m.etcd, m.recovered_batches, m.address_digest,
-                    m.addresses_corrected);
+                    m.addresses_corrected, m.peer);
   };
   return all(a) == all(b);
 }

@@ -9,12 +9,13 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::size_t kMarkerBytesMax = 16'384;
-constexpr std::array<SealedFileKind, 6> kMarkerFiles{{{"rolled-back", 7, 1, kMarkerBytesMax},
+constexpr std::array<SealedFileKind, 7> kMarkerFiles{{{"rolled-back", 7, 1, kMarkerBytesMax},
                                                       {"address", 8, 1, kMarkerBytesMax},
                                                       {"token-date", 9, 1, kMarkerBytesMax},
                                                       {"recovered-batches", 10, 1, kMarkerBytesMax},
                                                       {"unannounced-boot", 11, 1, kMarkerBytesMax},
-                                                      {"counted-since", 12, 1, kMarkerBytesMax}}};
+                                                      {"counted-since", 12, 1, kMarkerBytesMax},
+                                                      {"founded-alone", 13, 1, kMarkerBytesMax}}};
 
 const SealedFileKind& file_of(Marker marker) {
   return kMarkerFiles.at(static_cast<std::size_t>(marker));

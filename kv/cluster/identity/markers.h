@@ -18,6 +18,7 @@ enum class Marker {
   kRecoveredBatches,  // how much of the log each boot has found
   kUnannouncedBoot,   // Identity::boot_name() of a boot that has sent no hello
   kCountedSince,      // the cluster's id, and the date from which its closed time counts
+  kFoundedAlone,      // the cluster that this node has founded alone, in an empty directory
 };
 
 /// Returns the marker's text, or nullopt if it is absent. Errors: kCorrupt, kNewerFormat and kIo.

@@ -49,6 +49,11 @@ struct Intent {
   const Fence* fence = nullptr;  // kGet, kScan, kView
 };
 
+[[nodiscard]] inline bool concerns_only_the_node(const Intent& what) {
+  return what.kind == Intent::Kind::kInspect || what.kind == Intent::Kind::kDrain ||
+         what.kind == Intent::Kind::kDebug;
+}
+
 /// Returns the Intent::Kind under which a command of this kind is checked.
 [[nodiscard]] inline Intent::Kind intent_of(CommandKind kind) {
   if (kind == CommandKind::kRemovePrefix) return Intent::Kind::kRemovePrefix;

@@ -23,6 +23,7 @@
 #include "kv/node/hosting/members/joining.h"
 #include "kv/node/hosting/members/leader_balance.h"
 #include "kv/node/hosting/members/leader_transfers.h"
+#include "kv/node/hosting/members/lone_store.h"
 #include "kv/node/hosting/members/peer_admission.h"
 #include "kv/node/hosting/members/reconciler.h"
 #include "kv/node/hosting/members/record_manager.h"
@@ -138,6 +139,7 @@ struct NodeParts {
   Healer healer{runtime, membership, stalls, links, gossip, records, balance};
   Joining joining{life, runtime, membership, refusals, directory, links};
   Suspension suspension{life, runtime, refusals, directory, links};
+  LoneStore lone_store{life, runtime, membership, directory, links, joining, suspension};
   PeerAdmission admission{life,    runtime,  membership, refusals, directory,
                           storage, replicas, links,      requests, levels,
                           gossip,  damage,   admin,      joining,  suspension};

@@ -243,9 +243,30 @@ void run_when_named(Services& parts, const std::shared_ptr<Call>& call, const Ca
                               });
 }
 
+template <class Call>
+void pass_gate(Services& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done);
+
+/// Passes the gate once the node has listened for old peers. The default timeout begins only then,
+/// so that a program may call at once after its open.
+template <class Call>
+void pass_after_listening(Services& parts, const std::shared_ptr<Call>& call, const Caller& who,
+                          Callback<typename Call::Value> done) {
+  const Timeout own = call->intent().timeout;
+  const Micros deadline = own.or_else({}).count() > 0 ? parts.ticker.deadline_of(own) : kNoDeadline;
+  parts.lone_store.await(deadline, [=, &parts](const Result<void>& listened) mutable {
+    if (!listened) return done(listened.error());
+    if (deadline != kNoDeadline) allow_until(*call, deadline, parts.runtime.now());
+    pass_gate(parts, std::move(*call), Caller(who), std::move(done));
+  });
+}
+
 /// Shows a call to the observers, checks it at the gate, and runs it if it is admitted.
 template <class Call>
 void pass_gate(Services& parts, Call&& call, Caller&& who, Callback<typename Call::Value>&& done) {
+  if (parts.life.listens() && !parts.life.withdrawn() && !parts.life.ended() &&
+      !concerns_only_the_node(call.intent()))
+    return pass_after_listening(parts, std::make_shared<Call>(std::forward<Call>(call)), who,
+                                std::move(done));
   if (who.is_outsider())
     return std::make_shared<AuthorizedCall<Call>>(parts, std::forward<Call>(call), std::move(who),
                                                   std::move(done))

@@ -43,12 +43,20 @@ net::Hello PeerDispatch::make_hello(NodeNumber to, net::Channel channel) {
 
 void PeerDispatch::on_hello(const net::Hello& hello, std::function<void(Verdict)> verdict) {
   parts_.access.stand_in.hear(hello.node, hello.access_control);
+  parts_.lone_store.heard(hello);
   parts_.admission.on_hello(hello, verdict);
+}
+
+void PeerDispatch::on_dialled(const net::Hello& hello) {
+  parts_.lone_store.heard(hello);
+  parts_.links.dialled_by(hello);
+  parts_.admission.on_dialled(hello);
 }
 
 net::HelloReply PeerDispatch::reply_to_refused(const net::Hello& hello, Verdict verdict) {
   net::HelloReply reply = parts_.admission.reply_to_refused(hello, verdict);
   reply.access_control = parts_.access.copy.policy().enabled;
+  reply.stranger = !parts_.admission.counts(hello.node);
   return reply;
 }
 
@@ -58,6 +66,7 @@ void PeerDispatch::on_refused(NodeNumber peer, const net::PeerRefusal& refusal) 
   if (refusal.access_control || refusal.verdict == Verdict::kUnknownNode)
     parts_.access.stand_in.hear(peer, refusal.access_control);
   parts_.admission.on_refused(peer, refusal);
+  parts_.lone_store.refused(peer, refusal);
 }
 
 void PeerDispatch::on_up(NodeNumber peer, net::Channel channel, const net::Hello& hello) {

@@ -24,7 +24,7 @@ class PeerDispatch final : public net::PeerEvents {
   net::Hello make_hello(NodeNumber to, net::Channel channel) override;
   void on_hello(const net::Hello& hello, std::function<void(Verdict)> verdict) override;
   net::HelloReply reply_to_refused(const net::Hello& hello, Verdict verdict) override;
-  void on_dialled(const net::Hello& hello) override { parts_.admission.on_dialled(hello); }
+  void on_dialled(const net::Hello& hello) override;
   void on_refused(NodeNumber peer, const net::PeerRefusal& refusal) override;
   void on_up(NodeNumber peer, net::Channel channel, const net::Hello& hello) override;
   void on_down(NodeNumber peer, net::Channel channel) override;

@@ -107,8 +107,11 @@ Result<void> open_directory(Services& parts) {
   if (!identified) return identified;
   parts.requests.begin_boot(parts.directory.identity().nonce());
   if (auto decided = parts.suspension.open(); !decided || parts.suspension.active()) return decided;
+  if (!parts.directory.identity().founded())
+    if (auto recalled = parts.joining.recall_former_life(); !recalled) return recalled;
+  if (auto decided = parts.lone_store.open(); !decided || parts.lone_store.opens_later())
+    return decided;
   if (parts.directory.identity().founded()) return open_founded(parts);
-  if (auto recalled = parts.joining.recall_former_life(); !recalled) return recalled;
   if (!parts.runtime.options().cluster.empty() || parts.joining.returns()) return {};
   if (auto founded = parts.directory.found_alone(); !founded) return founded;
   return open_data(parts);
@@ -155,11 +158,13 @@ Result<void> start_parts(Services& parts, net::PeerEvents& events) {
     else
       parts.links.follow_record();
     if (auto started = parts.links.start(); !started) return started;
+    parts.lone_store.start();
   }
   say_started(parts);
   if (const auto unused = parts.admission.unused_list_warning())
     parts.runtime.log(LogLine::Level::kWarning, unused->text);
-  if (parts.life.joining() && !parts.suspension.active()) parts.joining.start();
+  if (parts.life.joining() && !parts.suspension.active() && !parts.life.listens())
+    parts.joining.start();
   if (parts.life.running()) start_running(parts);
   parts.ticker.wake_after(0);
   parts.driver.schedule_ready();

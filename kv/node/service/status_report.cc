@@ -60,6 +60,16 @@ void add_zone_warning(const Services& parts, std::vector<NodeWarning>& warnings)
                         zone + " moves it"});
 }
 
+void add_address_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
+  const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
+  const std::string& before = parts.links.reached_at();
+  if (me == nullptr || before.empty() || me->peer == before) return;
+  warnings.push_back({"it listens at " + parts.runtime.options().peer +
+                      ", and no peer has reached it at its new address " + me->peer +
+                      ": if that is wrong, run kvctl member update " + std::to_string(me->id) +
+                      "=" + before + " before any node restarts"});
+}
+
 /// Warns if this node hears fewer than half of the nodes. It cannot tell whether the others have
 /// failed or its own links have.
 void add_cut_off_warning(const Services& parts, std::vector<NodeWarning>& warnings) {
@@ -89,9 +99,11 @@ void add_findings(const Services& parts, const Principal* viewer, NodeStatus& st
   const Options& options = parts.runtime.options();
   add_cut_off_warning(parts, status.warnings);
   if (auto unused = parts.admission.unused_list_warning()) status.warnings.push_back(*unused);
+  if (auto missing = parts.lone_store.missing_list_warning()) status.warnings.push_back(*missing);
   parts.access.add_warnings(status.warnings);
   add_open_ports_warning(parts, status.warnings);
   add_zone_warning(parts, status.warnings);
+  add_address_warning(parts, status.warnings);
   add_network_warnings(parts, status.warnings);
   parts.pacer.add_warnings(status.warnings);
   parts.storage.add_warnings(status.warnings);
@@ -198,7 +210,10 @@ std::vector<std::string> report_not_ready(const Services& parts) {
     if (std::string why = observer->obstacle(); !why.empty()) reasons.push_back(std::move(why));
   if (parts.balance.draining()) reasons.push_back("draining: other nodes lead its partitions");
   if (parts.life.stop_requested()) reasons.push_back("stopping");
-  if (parts.life.joining() && !parts.suspension.active()) reasons.push_back(parts.joining.reason());
+  if (std::string why = parts.lone_store.reason(); !why.empty())
+    reasons.push_back(std::move(why));
+  else if (parts.life.joining() && !parts.suspension.active())
+    reasons.push_back(parts.joining.reason());
   const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
   if (me != nullptr && me->peer.empty() && !parts.runtime.options().peer.empty())
     reasons.push_back("the cluster does not know this node's peer address yet");

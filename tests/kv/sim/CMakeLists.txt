@@ -27,7 +27,8 @@ cairn_test(kv_sim_availability_test LIBS cairn::sim LABELS unit simulated
   SOURCES availability_test.cc)
 cairn_test(kv_sim_steady_load_test LIBS cairn::sim TIMEOUT 600 LABELS unit simulated
   SOURCES steady_load_test.cc)
-cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated SOURCES copies_test.cc)
+cairn_test(kv_sim_copies_test LIBS cairn::sim LABELS unit simulated
+  SOURCES copies_test.cc reinstall_test.cc)
 cairn_test(kv_sim_mishaps_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated
   SOURCES identity_test.cc lost_log_test.cc straggler_test.cc)
 cairn_test(kv_sim_backups_test LIBS cairn::sim TIMEOUT 300 LABELS unit simulated

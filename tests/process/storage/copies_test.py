@@ -203,6 +203,45 @@ class Copies(unittest.TestCase):
             wait_until(lambda: "--cluster is not in effect" in one.log_text(), 5, "the log warns")
             self.assertIn("kvctl member add 2=", cluster.kvctl("status")[1])
 
+    def test_FirstNodeOfAGrownCluster_ComesBackEmptyOrWithAnotherStore_AndNeverSplitsIt(self):
+        with Unlisted(size=1) as cluster:
+            one = cluster.nodes[0]
+            one.write("colour", b"red")
+            before_growth = snapshot(one, "before")
+            with mock.patch.object(UnlistedNode, "members", f"1={one.peer}"):
+                others = [cluster.add_node(), cluster.add_node()]
+            added = (f"{node.id}={node.peer}" for node in others)
+            self.assertEqual(cluster.kvctl("member", "add", *added, "--wait")[0], 0)
+            one.write("colour", b"blue")
+
+            def answer():
+                with contextlib.suppress(OSError):
+                    got = one.get("colour", "?raw")
+                    return got.status < 500 and got.body
+                return None
+
+            def comes_back(on):
+                self.assertEqual(cluster.kvctl("status", "--wait", node=others[0])[0], 0)
+                one.kill()
+                shutil.rmtree(one.data_dir)
+                if on:
+                    os.rename(on, one.data_dir)
+                one.start()
+            comes_back(on=None)
+            self.assertEqual(wait_until(answer, 20, "it rejoins"), b"blue")
+            self.assertIn("it has no --cluster", cluster.kvctl("status")[1])
+
+            one.members = ",".join(f"{node.id}={node.peer}" for node in cluster.nodes)
+            comes_back(on=before_growth)
+            self.assertEqual(wait_until(answer, 20, "it rejoins"), b"blue")
+
+            with Cluster(size=1) as alone:
+                own_store = shutil.move(snapshot(alone.nodes[0], "own"), cluster.dir)
+            comes_back(on=own_store)
+            says(one, "start this node with an empty directory")
+            self.assertEqual(one.get("colour", "?consistency=eventual").status, 503)
+            self.assertEqual(one.ask("GET", "/livez").status, 200)
+
     def test_AddedNodeWasStartedWithoutAList_MemberAddNamesThat_AndTheMemberStaysReady(self):
         with Unlisted(size=1) as cluster:
             one, two = cluster.nodes[0], cluster.add_node()

@@ -18,6 +18,13 @@
 namespace cairn::kv {
 namespace {
 
+constexpr const char* kStopped = " stopped";
+
+/// The text names the cluster, so that it says nothing of a later store in the same directory.
+std::string origin_text(const net::FoundingRecord& founding, const char* state) {
+  return std::to_string(founding.cluster_id) + state;
+}
+
 struct DirectoryState {
   bool in_place = true;
   std::optional<wal::LiveSegment> lost;  // the newest segment that is gone or too short
@@ -127,7 +134,7 @@ void NodeDirectory::announce_boot(std::function<void()> then) {
       });
 }
 
-Result<void> NodeDirectory::found_alone() {
+net::FoundingRecord NodeDirectory::lone_record() const {
   const Options& options = runtime_.options();
   net::FoundingRecord record;
   record.partitions = std::max<std::uint32_t>(options.partitions, 1);
@@ -135,7 +142,36 @@ Result<void> NodeDirectory::found_alone() {
   record.hash_id = kHashXxh3;
   record.founders = {{runtime_.self(), options.peer, identity().incarnation()}};
   record.cluster_id = compute_cluster_id(record);
-  return identity_->record_founding(record);
+  return record;
+}
+
+NodeDirectory::Change NodeDirectory::founding(net::FoundingRecord record) {
+  if (record.founders.size() == 1) origin_ = Origin::kEmptyDirectory;
+  return [record = std::move(record), files = runtime_.seams().files,
+          dir = runtime_.options().data_dir](Identity& identity) {
+    if (record.founders.size() > 1) return identity.record_founding(record);
+    Result<void> done = write_marker(*files, dir, Marker::kFoundedAlone, origin_text(record, ""));
+    // A sole founder's peers must be its past members, and not nodes that it has met before.
+    while (done && !identity.peers().empty())
+      done = identity.forget_peer(identity.peers().begin()->first);
+    return done ? identity.record_founding(record) : done;
+  };
+}
+
+Result<Origin> NodeDirectory::read_origin() {
+  const auto noted =
+      read_marker(*runtime_.seams().files, runtime_.options().data_dir, Marker::kFoundedAlone);
+  if (!noted && noted.error().code != Errc::kCorrupt) return noted.error();
+  if (noted && *noted == origin_text(identity_->founding(), "")) origin_ = Origin::kEmptyDirectory;
+  if (noted && *noted == origin_text(identity_->founding(), kStopped)) origin_ = Origin::kStopped;
+  return origin_;
+}
+
+NodeDirectory::Change NodeDirectory::noting_stop() const {
+  return [files = runtime_.seams().files, dir = runtime_.options().data_dir](Identity& identity) {
+    return write_marker(*files, dir, Marker::kFoundedAlone,
+                        origin_text(identity.founding(), kStopped));
+  };
 }
 
 void NodeDirectory::change_identity(Change work, Callback<void> done) {

@@ -16,6 +16,13 @@
 
 namespace cairn::kv {
 
+/// Where a store of one node comes from.
+enum class Origin {
+  kElsewhere,       // a restore, a recovery, or a release that did not note it
+  kEmptyDirectory,  // The node has founded it alone.
+  kStopped,         // Likewise, and another cluster has since counted the node as a member.
+};
+
 class NodeDirectory {
  public:
   using Change = std::function<Result<void>(Identity&)>;
@@ -46,7 +53,15 @@ class NodeDirectory {
   /// may be dropped, and the next connection tries again.
   void announce_boot(std::function<void()> then);
   /// Founds a cluster of this node alone. It blocks, so it is called before the node runs.
-  [[nodiscard]] Result<void> found_alone();
+  [[nodiscard]] Result<void> found_alone() { return founding(lone_record())(*identity_); }
+  [[nodiscard]] net::FoundingRecord lone_record() const;
+  /// Returns the change that founds this cluster, and notes the origin of one with a sole founder.
+  [[nodiscard]] Change founding(net::FoundingRecord record);
+  /// Reads the origin, and blocks. Afterwards, or after a founding, origin() has it.
+  [[nodiscard]] Result<Origin> read_origin();
+  [[nodiscard]] Origin origin() const { return origin_; }
+  /// Returns the change after which the origin is read as kStopped.
+  [[nodiscard]] Change noting_stop() const;
   /// Runs `work` on the log executor, on a copy of the identity that then replaces the original.
   /// Changes run one at a time.
   void change_identity(Change work, Callback<void> done);
@@ -75,6 +90,7 @@ class NodeDirectory {
   std::shared_ptr<Identity> identity_;
   std::deque<QueuedChange> changes_;  // the first is running
   std::size_t quarantined_ = 0;
+  Origin origin_ = Origin::kElsewhere;
   bool noting_level_ = false;
   bool is_boot_announced_ = true;
   std::vector<std::function<void()>> awaiting_announcement_;

@@ -28,12 +28,39 @@ void Joining::add_peers() {
 void Joining::start() {
   const Options& options = runtime_.options();
   FoundingPlan plan;
-  plan.members = options.cluster;
+  plan.members = listed();
   plan.partitions = std::max<std::uint32_t>(options.partitions, 1);
   plan.replicas = options.replicas;
   const Identity& identity = directory_.identity();
   founding_ = std::make_unique<Founding>(runtime_.self(), identity.incarnation(), std::move(plan),
                                          identity.boot());
+}
+
+void Joining::found_alone(std::function<void()> done) {
+  if (directory_.identity().founded()) {
+    founded({}, "no other cluster has called, so it serves again");
+    return done();
+  }
+  founding_under_way_ = true;
+  directory_.change_identity(directory_.founding(directory_.lone_record()),
+                             [this, done = std::move(done)](const Result<void>& recorded) {
+                               founded(recorded, "bootstrapped");
+                               done();
+                             });
+}
+
+void Joining::called_by(const net::Hello& hello) {
+  if (!runtime_.options().cluster.empty() || founding_under_way_ ||
+      links_.all().contains(hello.node) || callers_.size() == net::kFoundersMax ||
+      std::ranges::contains(callers_, hello.node, &Member::id))
+    return;
+  const Member caller{hello.node, hello.peer};
+  callers_.insert(std::ranges::lower_bound(callers_, caller.id, {}, &Member::id), caller);
+  runtime_.log(LogLine::Level::kInfo,
+               "node " + std::to_string(caller.id) + " counts it as a member of cluster " +
+                   cluster_text(hello.founding.cluster_id) + ", so it joins that cluster");
+  start();
+  if (!caller.peer.empty()) links_.add(caller.id, caller.peer);
 }
 
 void Joining::try_founding() {
@@ -58,10 +85,8 @@ void Joining::try_founding() {
     case Kind::kAdopt:
       founding_under_way_ = true;
       directory_.change_identity(
-          [record = decision.record](Identity& identity) {
-            return identity.record_founding(record);
-          },
-          [this](const Result<void>& recorded) { founded(recorded); });
+          directory_.founding(decision.record),
+          [this](const Result<void>& recorded) { founded(recorded, "bootstrapped"); });
       return;
   }
 }
@@ -110,7 +135,7 @@ void Joining::join_by(const ClusterRecord& record) {
       [founding = target_, record, generation = me->generation](Identity& identity) {
         return identity.record_joining(founding, record, generation);
       },
-      [this](const Result<void>& recorded) { founded(recorded); });
+      [this](const Result<void>& recorded) { founded(recorded, "joined"); });
 }
 
 void Joining::describe(net::Hello& hello) const {
@@ -139,10 +164,13 @@ std::string Joining::reason() const {
       return lost + "they are whole, and an older version could not read them. If no majority " +
              "takes this node back, stop it and make that folder its data directory";
     return lost +
-           "it asks its peers to come back as a learner, which a majority of them must grant "
-           "(after "
-           "a restore: every member's directory is to be restored)";
+           "it asks its peers to come back as a learner, which they grant once each of its groups "
+           "has a majority without it. If one cannot, put back its directory or run kvctl recover; "
+           "after a restore, restore every member's directory";
   }
+  if (!callers_.empty() && !links_.any_up())
+    return "node " + std::to_string(callers_[0].id) +
+           " counts it as a member, and is not connected: if that lasts, give this node --cluster";
   if (target_.cluster_id != 0)
     return candidate_.node(runtime_.self()) != nullptr
                ? "added: waits for its place in the cluster"
@@ -209,7 +237,7 @@ void Joining::meet(const ClusterRecord& record) {
   }
 }
 
-void Joining::founded(const Result<void>& recorded) {
+void Joining::founded(const Result<void>& recorded, const char* how) {
   founding_under_way_ = false;
   if (!life_.joining()) return;
   founding_.reset();
@@ -223,7 +251,7 @@ void Joining::founded(const Result<void>& recorded) {
     return;
   }
   runtime_.log(LogLine::Level::kInfo,
-               (target_.cluster_id != 0 ? std::string("joined: ") : std::string("bootstrapped: ")) +
+               std::string(how) + ": " +
                    count_text(membership_.record().partition_map().serving(), "partition") +
                    " on " + count_text(membership_.record().nodes.size(), "node"));
   target_ = {};

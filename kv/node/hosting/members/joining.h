@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "kv/cluster/identity/founding.h"
 #include "kv/cluster/identity/quarantine.h"
@@ -47,6 +48,14 @@ class Joining {
   /// Adds the peers from the options and from the node's previous membership.
   void add_peers();
   void start();
+  /// Founds a cluster of this node alone, unless it has done so before, and opens the data.
+  void found_alone(std::function<void()> done);
+  /// Lets a node without a list ask a member that has called it for its place.
+  void called_by(const net::Hello& hello);
+  /// Returns the nodes of the list or, without one, the members that have called.
+  [[nodiscard]] const std::vector<Member>& listed() const {
+    return runtime_.options().cluster.empty() ? callers_ : runtime_.options().cluster;
+  }
   /// Bootstraps or joins a cluster, once the peers' messages suffice to decide which.
   void try_founding();
   /// Tells all peers which of the new cluster's initial members this node sees.
@@ -86,7 +95,7 @@ class Joining {
   void return_by(const net::FoundingRecord& founding);
   /// Connects to the nodes of a cluster record before this node has joined.
   void meet(const ClusterRecord& record);
-  void founded(const Result<void>& recorded);
+  void founded(const Result<void>& recorded, const char* how);
 
   Lifecycle& life_;
   NodeRuntime& runtime_;
@@ -98,6 +107,7 @@ class Joining {
 
   std::unique_ptr<Founding> founding_;  // null once the node has a cluster
   bool founding_under_way_ = false;     // the identity is being written
+  std::vector<Member> callers_;
   net::FoundingRecord target_;
   ClusterRecord candidate_;
   bool rejoin_ = false;

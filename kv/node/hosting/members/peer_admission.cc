@@ -79,15 +79,22 @@ net::Hello PeerAdmission::make_hello(NodeNumber to, net::Channel channel) const 
       storage_.has_engine() &&
       has_corrected_addresses(membership_.record(), directory_.identity(), storage_.engine());
   hello.receiver = view_of(to);
+  if (const ClusterNode* me = membership_.record().node(runtime_.self())) hello.peer = me->peer;
   joining_.describe(hello);
   suspension_.describe(hello, membership_.record());
   return hello;
 }
 
+bool PeerAdmission::counts(NodeNumber node) const {
+  return life_.suspension().empty() && !membership_.removed() &&
+         membership_.record().node(node) != nullptr;
+}
+
 net::Hello::Receiver PeerAdmission::view_of(NodeNumber node) const {
   using enum net::Hello::Receiver;
   if (links_.up(node)) return kConnected;
-  if (!life_.works() || membership_.removed()) return kNeeded;
+  if (!counts(node)) return kStranger;
+  if (!life_.works()) return kNeeded;
   const raft::NodeId member = membership_.member_of(node);
   const ClusterRecord& record = membership_.record();
   for (raft::GroupId group = 0; group < record.groups.size(); ++group) {
@@ -112,9 +119,18 @@ bool PeerAdmission::have_majority_without(const std::vector<raft::NodeId>& voter
   return 2 * static_cast<std::size_t>(std::ranges::count_if(voters, answers)) > voters.size();
 }
 
+/// A sole member can miss no change. LoneStore takes such a hello for the sign of a rollback.
+bool PeerAdmission::has_joined_meanwhile(const net::Hello& hello) const {
+  const ClusterRecord& record = membership_.record();
+  return life_.works() && counts_receiver(hello) && !hello.peer.empty() &&
+         hello.founding.cluster_id == record.cluster_id && hello.record_epoch > record.epoch &&
+         record.node(hello.node) == nullptr && record.nodes.size() > 1;
+}
+
 Judgement PeerAdmission::judge_hello(const net::Hello& hello) const {
-  Judgement judgement =
-      judge(hello, directory_.identity(), known_members(), membership_.record().epoch);
+  std::vector<KnownMember> members = known_members();
+  if (has_joined_meanwhile(hello)) members.push_back({hello.node, 0});
+  Judgement judgement = judge(hello, directory_.identity(), members, membership_.record().epoch);
   const auto known = links_.all().find(hello.node);
   if (judgement.verdict == Verdict::kAccepted && known != links_.all().end() &&
       has_lost_log(hello, known->second.durable))
@@ -286,6 +302,10 @@ std::vector<Member> PeerAdmission::listed_strangers() const {
 /// A stranger is refused before on_hello(), so only its dialling shows that it runs.
 void PeerAdmission::on_dialled(const net::Hello& hello) {
   suspension_.dialled_by(hello);
+  if (has_joined_meanwhile(hello)) {
+    links_.add(hello.node, hello.peer);
+    links_.follow_record();  // That drops the link again, unless the peer's record comes in time.
+  }
   if (std::ranges::count(listed_strangers(), hello.node, &Member::id) == 0) return;
   if (hello.founding.cluster_id == 0 && !hello.rejoin)
     newcomers_.try_emplace(hello.node, runtime_.now());
@@ -294,7 +314,7 @@ void PeerAdmission::on_dialled(const net::Hello& hello) {
 }
 
 void PeerAdmission::add_listed_nodes() {
-  if (newcomers_.empty() || adding_ || !life_.works()) return;
+  if (newcomers_.empty() || adding_ || !life_.works() || life_.listens()) return;
   const std::vector<Member> strangers = listed_strangers();
   MemberChange change;
   bool has_waited = false;
@@ -350,7 +370,7 @@ std::vector<KnownMember> PeerAdmission::known_members() const {
       members.push_back({node.id, node.incarnation});
     return members;
   }
-  for (const Member& m : runtime_.options().cluster) members.push_back({m.id, 0});
+  for (const Member& m : joining_.listed()) members.push_back({m.id, 0});
   for (const ClusterNode& node : joining_.known_record().nodes)
     if (std::none_of(members.begin(), members.end(),
                      [&](const KnownMember& known) { return known.id == node.id; }))
@@ -373,7 +393,8 @@ void PeerAdmission::consider_rejoin(const net::Hello& hello,
   const auto [known, first] = applicants_.try_emplace(hello.node);
   if (first)
     runtime_.log(LogLine::Level::kInfo, "node " + std::to_string(hello.node) +
-                                            " asks to come back with an empty directory");
+                                            " asks to come back with an empty directory, which "
+                                            "needs a majority without it in each of its groups");
   Applicant& applicant = known->second;
   if (applicant.nonce != hello.nonce) {
     const ClusterRecord& record = membership_.record();
@@ -381,7 +402,8 @@ void PeerAdmission::consider_rejoin(const net::Hello& hello,
     const bool awaited = record.epoch == 1 && member != nullptr && !has_met(*member);
     applicant = {hello.nonce, awaited ? now + kRestoreGrace : now};
   }
-  if (now >= applicant.next_request) {
+  // A group that needs the old directory must keep it as its member, since it may yet come back.
+  if (now >= applicant.next_request && view_of(hello.node) == net::Hello::Receiver::kSpare) {
     applicant.next_request = now + kAskEvery;
     admin_.rejoin({hello.node, hello.incarnation}, now + kRejoinTimeout);
   }

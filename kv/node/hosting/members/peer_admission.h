@@ -66,6 +66,8 @@ class PeerAdmission {
   void on_refused(NodeNumber peer, const net::PeerRefusal& refusal);
   void on_up(NodeNumber peer);
 
+  /// Says whether this node takes part in a cluster that has `node` as a member.
+  [[nodiscard]] bool counts(NodeNumber node) const;
   /// Returns the reasons why no peer talks to this node, if an operator can fix them.
   [[nodiscard]] std::vector<std::string> obstacles() const;
   /// If this node has founded a cluster alone, adds the listed nodes that have asked to join.
@@ -77,6 +79,9 @@ class PeerAdmission {
   [[nodiscard]] bool has_founded_alone() const;
   /// Returns the listed nodes that are no members, and that a sole founder has never met.
   [[nodiscard]] std::vector<Member> listed_strangers() const;
+  /// Says whether the sender was added while this node was away. It may be the only one left to
+  /// bring this node the newer record.
+  [[nodiscard]] bool has_joined_meanwhile(const net::Hello& hello) const;
   [[nodiscard]] Judgement judge_hello(const net::Hello& hello) const;
   /// Handles a duplicate node id: pings the process already connected under the sender's id, and
   /// admits the sender only if that process is gone. Returns false if none is connected.

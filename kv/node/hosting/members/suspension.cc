@@ -135,8 +135,9 @@ void Suspension::add_peers() {
   links_.set_cluster_id(record_.cluster_id);
   std::map<NodeNumber, std::string> peers;
   for (const ClusterNode& node : record_.nodes) peers[node.id] = node.peer;
-  // Of a damaged identity, only the founders may be left, or nobody.
-  if (!directory_.identity().founded() && record_.epoch <= 1)
+  // Of a damaged identity, only the founders may be left, or nobody. A copy from before the cluster
+  // grew knows only itself.
+  if ((!directory_.identity().founded() && record_.epoch <= 1) || record_.nodes.size() == 1)
     for (const Member& listed : runtime_.options().cluster) peers[listed.id] = listed.peer;
   for (const auto& [id, address] : peers)
     if (id != runtime_.self() && !address.empty()) links_.add(id, address);
@@ -146,14 +147,18 @@ void Suspension::rolled_back(const std::string& why) {
   if (!life_.works()) return;
   const NodeSeams& seams = runtime_.seams();
   if (seams.witness != nullptr) seams.witness->distrusts(Distrust::kDisowned, why);
-  runtime_.log(LogLine::Level::kError, "it stops voting and serving: " + why);
-  life_.suspend(why);
-  life_.withdraw(why);
-  reopen_after([files = seams.files, dir = runtime_.options().data_dir, why](Identity&) {
+  stop_and_reopen(why, [files = seams.files, dir = runtime_.options().data_dir, why](Identity&) {
     const Result<void> written = write_marker(*files, dir, Marker::kRolledBack, why);
     // If the write fails, rename another marker, which works on a full disk: only the name matters.
     return written ? written : rename_marker(*files, dir, Marker::kAddress, Marker::kRolledBack);
   });
+}
+
+void Suspension::stop_and_reopen(const std::string& why, NodeDirectory::Change write) {
+  runtime_.log(LogLine::Level::kError, "it stops voting and serving: " + why);
+  life_.suspend(why);
+  life_.withdraw(why);
+  reopen_after(std::move(write));
 }
 
 void Suspension::superseded(NodeNumber by, std::uint64_t successor) {
@@ -227,6 +232,9 @@ void Suspension::heard(const net::Hello& hello) {
 }
 
 void Suspension::dialled_by(const net::Hello& hello) {
+  if (cause_ == Cause::kRolledBack && counts_receiver(hello) && !hello.peer.empty() &&
+      hello.founding.cluster_id == record_.cluster_id && !links_.all().contains(hello.node))
+    links_.add(hello.node, hello.peer);
   if (cause_ != Cause::kMoved || reopens_ || hello.founding.cluster_id != record_.cluster_id ||
       !is_recorded_member(hello, record_))
     return;
@@ -263,21 +271,9 @@ bool Suspension::a_peer_says(View view) const {
   });
 }
 
-/// Says whether the others have majorities without this node. Older releases do not say whether
-/// they need it, so among them the peers that answer are counted.
+/// Says whether the others have majorities without this node.
 bool Suspension::is_spare() const {
-  if (a_peer_says(View::kConnected)) return false;
-  if (a_peer_says(View::kSpare)) return true;
-  if (a_peer_says(View::kNeeded) || !a_peer_says(View::kUnsaid) || record_.epoch == 0) return false;
-  const auto is_self = [this](raft::NodeId voter) { return node_of(voter) == runtime_.self(); };
-  const auto answers = [this](raft::NodeId voter) {
-    const auto peer = heard_.find(node_of(voter));
-    return peer != heard_.end() && is_current(peer->second);
-  };
-  return std::ranges::all_of(record_.groups, [&](const WantedGroup& group) {
-    const auto others = static_cast<std::size_t>(std::ranges::count_if(group.voters, answers));
-    return std::ranges::none_of(group.voters, is_self) || 2 * others > group.voters.size();
-  });
+  return a_peer_says(View::kSpare) && !a_peer_says(View::kConnected);
 }
 
 void Suspension::reopen_after(NodeDirectory::Change write) {

@@ -41,6 +41,8 @@ class Suspension {
   [[nodiscard]] Result<void> identity_damaged(const std::string& what);
   /// Stops a running node at once, durably records the rollback, and reopens the node.
   void rolled_back(const std::string& why);
+  /// Stops a running node at once, runs `write`, and reopens the node.
+  void stop_and_reopen(const std::string& why, NodeDirectory::Change write);
 
   /// Quarantines the data of a suspended node, because its cluster was recovered without it.
   void superseded(NodeNumber by, std::uint64_t successor);
@@ -53,7 +55,7 @@ class Suspension {
   void heard(const net::Hello& hello);
   /// Ends the suspension of a moved node when a member dials it. A member dials only the addresses
   /// in its record, so the record must now have this address. A call from a copy that was given
-  /// other addresses proves nothing.
+  /// other addresses proves nothing. A rolled-back node learns of members that it does not know.
   void dialled_by(const net::Hello& hello);
   /// Quarantines a rolled-back node's data once all its groups have a majority without it.
   void tick();

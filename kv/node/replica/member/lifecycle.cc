@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kv/command/types/stopped.h"
 #include "kv/node/replica/rpc/errors.h"
 
 namespace cairn::kv {
@@ -48,9 +49,10 @@ std::optional<Error> refuse_changes(const Lifecycle& life, const Membership& mem
   if (life.lacks_room())
     return no_disk_space(std::string(kShortage) + "; writes are taken again when that is over");
   if (!life.suspension().empty()) return no_leader("this node is suspended: " + life.suspension());
-  if (life.joining())
+  if (life.joining() || life.listens())
     return no_leader("this node is joining or rejoining its cluster: see /readyz");
-  if (membership.removed()) return no_leader("this node was removed from the cluster: ask another");
+  if (membership.has_left()) return removed_for_good();
+  if (membership.removed()) return no_leader("this node must rejoin its cluster: ask another");
   return std::nullopt;
 }
 

@@ -50,6 +50,8 @@ class Lifecycle {
 
   /// Notes why a node that belongs to a cluster does not begin to run.
   void suspend(std::string why) { suspension_ = std::move(why); }
+  /// While it listens for old peers, a node serves nothing (kv/node/hosting/members/lone_store.h).
+  void set_listening(bool listens) { listens_ = listens; }
   void set_log_full(bool full);
   /// Enters kFaulted without notifying the program. Returns false if already faulted or stopped.
   bool withdraw(const std::string& why);
@@ -73,7 +75,8 @@ class Lifecycle {
   }
   /// Says whether the node takes part in its groups.
   [[nodiscard]] bool works() const { return running() && !withdrawn(); }
-  [[nodiscard]] bool serves_reads() const { return running() && !failed(); }
+  [[nodiscard]] bool serves_reads() const { return running() && !failed() && !listens_; }
+  [[nodiscard]] bool listens() const { return listens_; }
   /// Says whether the node has failed or stopped. No callback may touch the replicas then.
   [[nodiscard]] bool ended() const { return failed() || stopped(); }
   /// Returns why the node was faulted, or an empty string.
@@ -88,6 +91,7 @@ class Lifecycle {
   Fault fault_ = Fault::kNone;
   std::string fault_reason_;
   std::string suspension_;
+  bool listens_ = false;
   bool reported_ = false;
   Observer* observer_ = nullptr;
 };

@@ -20,6 +20,7 @@ namespace cairn::kv {
 /// What calls wait for, in the order in which a stop ends them. A call that ends may hand its work
 /// to a later stage.
 enum class WaitStage {
+  kListening,
   kCommitTurn,
   kQuotaShare,
   kQuotaRound,

@@ -16,11 +16,6 @@ namespace {
 constexpr Micros kLastPolicyRetry = std::chrono::minutes{1};
 constexpr std::size_t kTellingPeersMax = 1024;
 
-bool concerns_only_the_node(const Intent& what) {
-  return what.kind == Intent::Kind::kInspect || what.kind == Intent::Kind::kDrain ||
-         what.kind == Intent::Kind::kDebug;
-}
-
 }  // namespace
 
 void PolicyStandIn::recall() {

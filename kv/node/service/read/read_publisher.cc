@@ -40,7 +40,7 @@ void ReadPublisher::start() {
 
 void ReadPublisher::refresh() {
   if (!started_) return;
-  const bool serves = needs_.life.works() && needs_.storage.has_engine();
+  const bool serves = needs_.life.works() && !needs_.life.listens() && needs_.storage.has_engine();
   if (serves ? published_ && is_current(*published_) : !published_) return;
   published_ = serves ? make_source() : nullptr;
   needs_.runtime.seams().direct_reads->publish(published_);
