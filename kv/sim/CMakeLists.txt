@@ -28,6 +28,7 @@ cairn_library(sim
   operators/lost_files.cc
   operators/mishaps.cc
   operators/offline.cc
+  operators/reinstalls.cc
   operators/reshards.cc
   operators/rollbacks.cc
   operators/unsynced_writes.cc

@@ -18,6 +18,7 @@
 #include "kv/sim/operators/ghosts.h"
 #include "kv/sim/operators/lost_files.h"
 #include "kv/sim/operators/mishaps.h"
+#include "kv/sim/operators/reinstalls.h"
 #include "kv/sim/operators/reshards.h"
 #include "kv/sim/operators/rollbacks.h"
 #include "kv/sim/operators/unsynced_writes.h"
@@ -242,6 +243,10 @@ class Run {
     if (plan_.ghosts) Ghosts(world_).haunt();
     if (plan_.mishaps) play_mishaps(world_);
     if (plan_.copies) play_copies();
+    if (plan_.reinstalls) {
+      leave_to_operator();
+      play_reinstalls(world_, operator_probes_);
+    }
     if (plan_.loses_files) {
       leave_to_operator();
       play_lost_files(world_, operator_probes_);

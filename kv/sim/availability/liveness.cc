@@ -22,9 +22,8 @@ constexpr Time kConvergesWithin = milliseconds{600} * 100;
 /// A healed majority that stands still keeps its leaders for so long.
 constexpr Time kStaysLedFor = milliseconds{600} * 4;
 
-/// Returns the members of `core` whose directory knows none of its other members: all peers in its
-/// cluster record have been removed or replaced since. A node trusts no stranger, so such a member
-/// never hears of a newer record.
+/// Returns the members of `core` whose record has another directory for each of its other members.
+/// Such a member admits none of them, and so never hears of a newer record.
 std::vector<NodeId> stranded_members(World& world, const std::set<NodeId>& core) {
   std::map<NodeId, ClusterRecord> records;
   ClusterRecord newest;
@@ -37,13 +36,12 @@ std::vector<NodeId> stranded_members(World& world, const std::set<NodeId>& core)
   std::vector<NodeId> stranded;
   for (const auto& [id, record] : records) {
     if (record.epoch == 0 || record.epoch == newest.epoch || newest.node(id) == nullptr) continue;
-    const auto is_still_a_peer = [&, self = id](const ClusterNode& known) {
-      const ClusterNode* const now = newest.node(known.id);
-      return known.id != self && core.contains(known.id) && now != nullptr &&
-             now->incarnation == known.incarnation;
+    const auto is_admitted = [&, self = id](const ClusterNode& now) {
+      const ClusterNode* const known = record.node(now.id);
+      return now.id != self && core.contains(now.id) && now.incarnation != 0 &&
+             (known == nullptr || known->incarnation == now.incarnation);
     };
-    if (std::none_of(record.nodes.begin(), record.nodes.end(), is_still_a_peer))
-      stranded.push_back(id);
+    if (std::ranges::none_of(newest.nodes, is_admitted)) stranded.push_back(id);
   }
   return stranded;
 }

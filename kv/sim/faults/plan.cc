@@ -291,15 +291,17 @@ class Draw {
     raft::Random r = random("plan-end");
     plan_.heal_core_only = chance(r, 500) && plan_.nodes >= 3 && !plan_.calm && !profile_.ghosts &&
                            !profile_.mishaps && !profile_.copies && !profile_.loses_files &&
-                           !profile_.backs_up;
+                           !profile_.backs_up && !profile_.reinstalls;
     plan_.mishaps = profile_.mishaps;
     plan_.loses_files = profile_.loses_files;
     plan_.backs_up = profile_.backs_up;
     plan_.ghosts = profile_.ghosts;
     plan_.copies = profile_.copies;
+    plan_.reinstalls = profile_.reinstalls;
     const bool has_last_act = plan_.nodes >= 3 && !plan_.calm && !plan_.heal_core_only &&
                               !plan_.past_budget && !plan_.ghosts && !plan_.mishaps &&
-                              !plan_.copies && !plan_.loses_files && !plan_.backs_up;
+                              !plan_.copies && !plan_.loses_files && !plan_.backs_up &&
+                              !plan_.reinstalls;
     plan_.outage = chance(r, 500) && has_last_act;
     plan_.kills_spares = chance(r, 400) && has_last_act && !plan_.outage;
     plan_.breaks_links = chance(r, 700) && has_last_act && !plan_.outage && !plan_.kills_spares;

@@ -94,6 +94,7 @@ struct Plan {
   bool loses_files = false;
   /// Once all is judged, machines are cloned (clones.h) and disks rolled back (rollbacks.h).
   bool copies = false;
+  bool reinstalls = false;
   /// Once all is judged, the nodes back the cluster up (continuous_backup.h).
   bool backs_up = false;
   /// Once all is judged, a minority fails for good (outage.h).

@@ -273,6 +273,15 @@ std::vector<Profile> by_operation() {
   copies_of_five.info = {"copies-of-five", "the same with five nodes and several partitions"};
   copies_of_five.nodes = 5;
   copies_of_five.small = false;
+  Profile reinstalls =
+      directed("reinstalls", "members come back empty, or with a store of their own",
+               {kKill, kPowerCut, kLeaderMove});
+  reinstalls.reinstalls = true;
+  reinstalls.length_max = Time(2'000'000);
+  Profile grown = reinstalls;
+  grown.info = {"reinstalls-grown", "the same in a cluster that grew from one node"};
+  grown.faults = {kKill, kPowerCut};
+  grown.nodes = 1;
   Profile lost = of_any_size(directed("lost-files",
                                       "lost log files and bad sectors, also on all nodes at once",
                                       {kKill, kPowerCut}));
@@ -284,6 +293,8 @@ std::vector<Profile> by_operation() {
           lost,
           copies,
           copies_of_five,
+          reinstalls,
+          grown,
           wide_area_profile(),
           healing_profile(),
           continuous_backup_profile(),

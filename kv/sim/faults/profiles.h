@@ -34,6 +34,7 @@ struct Profile {
   bool heals = false;        // dead nodes are always replaced; else sometimes
   bool slow_merges = false;  // tables are written more slowly than the clients write
   bool copies = false;       // in the end machines are cloned, and disks rolled back
+  bool reinstalls = false;   // in the end machines come back empty, or with another store
   bool unsynced = false;     // Storage::kBackgroundSync, and so no fault may lose unsynced bytes
   std::set<WorkloadKind> workloads{};
   Time length_min{2'000'000};

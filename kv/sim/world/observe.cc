@@ -4,6 +4,8 @@
 
 #include "kv/cluster/placement/member.h"
 #include "kv/command/types/invariant.h"
+#include "kv/engine/engine.h"
+#include "kv/node/hosting/disk/node_storage.h"
 #include "kv/sim/world/life.h"
 #include "kv/sim/world/world.h"
 #include "raft/check.h"
@@ -23,10 +25,16 @@ void check_core(const raft::Core& core, raft::InvariantWatch& watch, bool has_ch
   }
 }
 
+/// Says whether the write buffer is well beyond where a leader stops its writers.
+bool has_overfull_buffer(Node& node, const Options& options) {
+  return node.engine()->metrics().buffered_bytes > 2 * write_buffer_bytes(options);
+}
+
 }  // namespace
 
 /// A majority does not wait for one follower, which may then fall behind as a slow node does, even
-/// if it is elected before it has caught up. The writers of a leader must never get that far.
+/// if it is elected before it has caught up, or with an overfull write buffer. The writers of a
+/// leader must never get that far.
 void World::block_apply(NodeId id, Time until) {
   constexpr Time kCaughtUpAfter = std::chrono::seconds{1};
   Life& life = *members_.at(id).life;
@@ -107,6 +115,10 @@ void World::watch_groups(NodeId id) {
     if (seen == state && !first) continue;
     std::vector<raft::ConfigEntry> configurations;
     if (first || seen.config != state.config) configurations = life->node->configurations(g.group);
+    if (const auto& merges = members_.at(id).merges;
+        merges && g.role == raft::Role::kLeader && seen.role != g.role &&
+        has_overfull_buffer(*life->node, options_of(id)))
+      life->outrun_until = std::max(life->outrun_until.value_or(now()), merges->busy_until());
     const GroupEvent event{now(), id, life->id, g.group, seen, state, configurations};
     seen = state;
     for (Observer* observer : observers_) observer->on_group(event);
