@@ -26,6 +26,7 @@ cairn_library(kv_offline COLD
   recover/partition_repair.cc
   salvage.cc
   state_check.cc
+  recover/stale_tokens.cc
   recover/surviving_logs.cc)
 target_link_libraries(cairn_kv_offline
   PUBLIC cairn::kv_backup cairn::kv_identity cairn::kv_node cairn::wal Boost::headers)

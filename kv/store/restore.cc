@@ -32,6 +32,8 @@ Error naming_restore_options(Error error) {
       {"--history", "history"},
       {"--allow-open", "allow_open"},
       {"--keep-tokens", "keep_tokens"},
+      {"--replicas", "replicas"},
+      {"--without-tokens", "without_tokens"},
       {"--without-users", "without_users"},
       {"--leased", "leased_ttl"},
       {"--up-to-hole", "up_to_hole"},
@@ -52,8 +54,8 @@ Result<Restored> restore(const RestoreOptions& options, const Progress& progress
                  .node_id = options.node_id,
                  .cluster = options.cluster,
                  .partitions = options.partitions,
-                 .replicas = options.replicas,
                  .insecure = true};
+  if (options.replicas != 0) opened.replicas = options.replicas;
   if (!options.cluster.empty()) opened.peer = options.cluster.front().peer;
   if (auto valid = validate(opened); !valid) return valid.error();
   if (options.revisions_past >= Revision{1} << 53 || options.at >= Revision{1} << 53)

@@ -153,6 +153,7 @@ std::string as_json(const kv::Recovery& recovery, bool done) {
   out["dead"] = std::move(dead);
   out["partitions"] = std::move(parts);
   out["losses"] = losses_json(recovery);
+  out["makes_tokens_stale"] = recovery.makes_tokens_stale;
   out["damaged_logs"] =
       boost::json::array(recovery.damaged_logs.begin(), recovery.damaged_logs.end());
   return boost::json::serialize(out) + "\n";
@@ -174,6 +175,8 @@ std::string as_text(const kv::Recovery& recovery, bool done) {
     text += "node " + std::to_string(node) +
             ": its log is damaged, so any writes that it had above LOG UP TO are LOST\n";
   text += losses_text(recovery);
+  if (recovery.makes_tokens_stale)
+    text += "all fencing tokens become stale, and a lock that is held stays taken for one ttl\n";
   text +=
       "survivors: " + joined(recovery.survivors) + "; given up: " + joined(recovery.dead) + "\n";
   if (!recovery.dead.empty()) text += "Lost is whatever the others committed above LOG UP TO.\n";
@@ -205,8 +208,11 @@ int recover(const Context& context) {
   const bool yes = context.settings.on("yes");
   const auto dirs = context.settings.list("survivor");
   if (dirs.empty()) return fail(kUsage, "--survivor DIR is missing; see kvctl recover --help");
-  const kv::RecoveryOptions options{context.settings.on("give-up"),
-                                    context.settings.text("fill-from")};
+  const kv::RecoveryOptions options{
+      context.settings.on("give-up"), context.settings.text("fill-from"),
+      context.settings.on("keep-tokens"), context.settings.on("without-tokens")};
+  if (options.keep_tokens && options.without_tokens)
+    return fail(kUsage, "give --keep-tokens or --without-tokens, not both");
   if (options.gives_up && !options.backup.empty())
     return fail(kUsage, "give --give-up or --fill-from, not both");
   wal::PosixFileSystem files;
@@ -225,6 +231,8 @@ int recover(const Context& context) {
   if (!recovery) return fail(kRefused, recovery.error().message());
   const bool written =
       print(context.output == Output::kTable ? as_text(*recovery, yes) : as_json(*recovery, yes));
+  if (yes && options.without_tokens)
+    say("access tokens are left out; kvd --admin-token-to FILE makes an administrator's");
   if (yes && !accepts_loss && !recovery->damaged_logs.empty())
     return fail(kRefused,
                 "the survivors can be started, but writes may be lost with their damaged logs: "
@@ -247,7 +255,9 @@ Verb recover_verb() {
            switch_flag("yes", "do it; without, only say what may be lost"),
            switch_flag("give-up", "go on without the keys of partitions that no survivor has"),
            path_flag("fill-from", "FILE",
-                     "take lost partitions from this backup, and all that are newer in it")},
+                     "take lost partitions from this backup, and all that are newer in it"),
+           switch_flag("keep-tokens", "keep the backup's access tokens, even those revoked since"),
+           switch_flag("without-tokens", "keep users and roles, but drop all access tokens")},
           recover};
 }
 

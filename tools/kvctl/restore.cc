@@ -67,13 +67,15 @@ std::optional<std::string> read_restore_options(const Settings& settings,
   }
   if (!options.cluster.empty() && options.node_id == 0)
     return "--cluster needs --id, to say which member this directory is for";
-  options.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
+  if (settings.given("replicas"))
+    options.replicas = static_cast<std::uint32_t>(settings.number("replicas"));
   if (settings.given("partitions"))
     options.partitions = static_cast<std::uint32_t>(settings.number("partitions"));
   options.token = settings.text("token");
   options.revisions_past = settings.number("revisions-past");
   options.end_locks = settings.on("end-locks");
   options.keep_tokens = settings.on("keep-tokens");
+  options.without_tokens = settings.on("without-tokens");
   options.without_users = settings.on("without-users");
   if (auto wrong = read_folder_options(settings, options)) return wrong;
   if (!settings.given("at")) return std::nullopt;
@@ -130,8 +132,8 @@ int print_restored(const Context& context, const std::string& dir, const kv::Res
       context.settings.number("partitions") != restored.partitions)
     say("the keys move to the new partitions while the cluster serves; kvctl status shows how far");
   if (context.settings.list("cluster").size() > 1) tell_of_members();
-  if (context.settings.on("without-users"))
-    say("users and tokens are left out; kvd --admin-token-to FILE makes a new administrator");
+  if (context.settings.on("without-users") || context.settings.on("without-tokens"))
+    say("access tokens are left out; kvd --admin-token-to FILE makes an administrator's");
   if (context.output == Output::kTable) {
     return print(reached + dir + ": cluster " + cluster + ", " +
                  std::to_string(restored.partitions_here) + " of " +
@@ -236,7 +238,8 @@ Verb restore_verb() {
        text_flag("cluster", "ID=HOST:PORT,...",
                  "the new cluster's members, the same for each of their restores",
                  Setting::Kind::kList),
-       number_flag("replicas", "N", "3", "of each partition; all members if there are fewer", 1, 7),
+       number_flag("replicas", "N", "",
+                   "of each partition; by default as in the backup, and at least 3", 1, 7),
        text_flag("token", "TEXT",
                  "tells apart two clusters restored from the same file to the same members"),
        switch_flag(
@@ -252,6 +255,7 @@ Verb restore_verb() {
        text_flag("leased", "skip|permanent|TTL",
                  "what becomes of keys whose lease is newer than a folder's full backup"),
        switch_flag("keep-tokens", "keep the access tokens, even those revoked since the backup"),
+       switch_flag("without-tokens", "keep users and roles, but leave out the access tokens"),
        switch_flag("without-users", "leave out users and tokens, so that the copy refuses them"),
        number_flag("partitions", "N", "",
                    "the cluster changes to so many once it runs; the same for every member", 1,

@@ -53,6 +53,38 @@ Result<void> add_to_its_cluster(wal::FileSystem& files, const std::string& path,
   return {};
 }
 
+/// Collects the files that a restore does not read, although their names are those of backups: they
+/// lie in a subfolder, or have a further ending, as a compressed file has.
+void find_misplaced(wal::FileSystem& files, const std::string& path, int depth,
+                    std::vector<UnreadableFile>& found) {
+  const std::string name = path.substr(path.rfind('/') + 1);
+  if (name.starts_with('.')) return;
+  if (const auto inner = files.list(path)) {
+    for (const std::string& each : depth > 0 ? *inner : std::vector<std::string>())
+      find_misplaced(files, path + '/' + each, depth - 1, found);
+    return;
+  }
+  for (const std::string_view ending : {std::string_view(".cairn"), kChangeFileSuffix})
+    if (const std::size_t at = name.find(ending); at != std::string::npos)
+      found.push_back({name.substr(0, at + ending.size()),
+                       Error(Errc::kCorrupt, path + " may have newer writes, and is not read: "
+                                                    "unpack it, or move it out of its subfolder")});
+}
+
+/// Says by its name whether a file is of this cluster, and newer than all that can be read.
+bool is_newer_than_all(const std::string& name, const BackupHistory& all) {
+  Revision reached = 0;
+  std::uint64_t date_ms = 0;
+  for (const ChangeFile& file : all.changes) reached = std::max(reached, file.header.upto);
+  for (const FullBackup& backup : all.backups) {
+    reached = std::max(reached, backup.revision);
+    date_ms = std::max(date_ms, backup.date_ms);
+  }
+  if (const auto named = parse_change_file_name(name))
+    return named->cluster == all.cluster && named->upto > reached;
+  return is_full_backup_name(name, all.cluster) && name > full_backup_name(all.cluster, date_ms);
+}
+
 std::vector<RevisionSpan> spans_in(const BackupHistory& folder) {
   std::vector<RevisionSpan> spans;
   for (const FullBackup& backup : folder.backups) {
@@ -123,10 +155,16 @@ Result<std::vector<BackupHistory>> read_files_by_cluster(wal::FileSystem& files,
           " is ignored, so unpack any compressed files, and move those of subfolders into this one";
     return Error(Errc::kIo, text);
   }
+  constexpr int kSubfoldersDeep = 8;
+  std::vector<UnreadableFile> misplaced;
+  for (const std::string& name : ignored)
+    find_misplaced(files, dir + '/' + name, kSubfoldersDeep, misplaced);
   std::vector<BackupHistory> found;
   for (auto& [cluster, all] : clusters) {
     all.cluster = cluster;
     all.unreadable = unreadable;
+    for (const UnreadableFile& file : misplaced)
+      if (is_newer_than_all(file.name, all)) all.unreadable.push_back(file);
     if (!ignored.empty())
       all.notes.push_back("ignored " + count_text(ignored.size(), "file") +
                           " without the ending .cairn or .changes, such as " + ignored.front());

@@ -18,12 +18,6 @@ Error unreadable_table(raft::GroupId group) {
   return {Errc::kCorrupt, "partition " + std::to_string(partition_in(group)) + " cannot be read"};
 }
 
-Result<Engine::Records> records_in(const Engine& engine, raft::GroupId group, Space space) {
-  auto records = engine.records(group, static_cast<std::uint8_t>(space), {});
-  if (!records) return unreadable_table(group);
-  return std::move(*records);
-}
-
 Result<QuotaRecords> untagged_quotas(const ForcedGroup& group) {
   const auto records = records_in(group.engine(), group.id(), Space::kQuota);
   if (!records) return records.error();
@@ -39,6 +33,12 @@ Result<QuotaRecords> untagged_quotas(const ForcedGroup& group) {
 
 }  // namespace
 
+Result<Engine::Records> records_in(const Engine& engine, raft::GroupId group, Space space) {
+  auto records = engine.records(group, static_cast<std::uint8_t>(space), {});
+  if (!records) return unreadable_table(group);
+  return std::move(*records);
+}
+
 Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const PartitionMap& map) {
   ClusterTables tables;
   const ForcedGroup* newest = nullptr;  // among groups with keys, since the others get no updates
@@ -49,13 +49,8 @@ Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const Part
     if (has_keys && engine.revision(id) != 0 &&
         (newest == nullptr || engine.revision(id) > newest->engine().revision(newest->id())))
       newest = &group;
-    if (engine.auth_floor(id) <= tables.policy_.revision) continue;
-    const auto records = records_in(engine, id, Space::kPolicy);
-    if (!records) return records.error();
-    tables.policy_ = {};
-    for (const auto& [key, value] : *records)
-      if (!add_policy_record(key, value, tables.policy_)) return unreadable_table(id);
   }
+  if (auto taken = tables.take_newer_policy(groups); !taken) return taken.error();
   if (newest == nullptr) return tables;
   if (const GroupMaintenance maintenance = newest->engine().maintenance(newest->id());
       maintenance.history_chosen)
@@ -64,6 +59,24 @@ Result<ClusterTables> ClusterTables::read(const ForcedGroups& groups, const Part
   if (!quotas) return quotas.error();
   tables.quotas_ = std::move(*quotas);
   return tables;
+}
+
+Result<void> ClusterTables::take_newer_policy(const ForcedGroups& groups) {
+  for (const auto& [id, group] : groups) {
+    if (group.engine().auth_floor(id) <= policy_.revision) continue;
+    const auto records = records_in(group.engine(), id, Space::kPolicy);
+    if (!records) return records.error();
+    policy_ = {};
+    for (const auto& [key, value] : *records)
+      if (!add_policy_record(key, value, policy_)) return unreadable_table(id);
+  }
+  return {};
+}
+
+void ClusterTables::drop_access_tokens() {
+  if (policy_.tokens.empty()) return;
+  policy_.tokens.clear();
+  ++policy_.revision;
 }
 
 /// Allots the group none of a new quota's capacity. The first write that needs some causes the

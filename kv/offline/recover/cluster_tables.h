@@ -8,6 +8,7 @@
 #include "cairn/kv/history.h"
 #include "kv/command/codec/policy.h"
 #include "kv/command/codec/quota_command.h"
+#include "kv/engine/core/keyspace.h"
 #include "kv/offline/recover/forced_group.h"
 
 namespace cairn::kv {
@@ -17,6 +18,9 @@ class ClusterTables {
   /// Reads the newest access policy, history settings and quotas that any of the groups has.
   [[nodiscard]] static Result<ClusterTables> read(const ForcedGroups& groups,
                                                   const PartitionMap& map);
+  /// Reads the policy again, since a group that was filled from a backup may have a newer one.
+  [[nodiscard]] Result<void> take_newer_policy(const ForcedGroups& groups);
+  void drop_access_tokens();
   /// Writes the policy, history settings and quotas to a group: all if `is_new`, or what it lacks.
   [[nodiscard]] Result<void> give_to(ForcedGroup& group, bool is_new) const;
 
@@ -27,6 +31,8 @@ class ClusterTables {
   std::optional<QuotaRecords> quotas_;
 };
 
+[[nodiscard]] Result<Engine::Records> records_in(const Engine& engine, raft::GroupId group,
+                                                 Space space);
 /// Returns the leases whose record in this group lasts until the granting partition ends it.
 [[nodiscard]] Result<std::vector<LeaseId>> following_branches(const Engine& engine,
                                                               raft::GroupId group);

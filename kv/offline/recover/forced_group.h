@@ -70,6 +70,9 @@ class ForcedGroup {
   const Logged logged_;
 };
 
+/// The survivor with the best log of each partition's group. Its engine has applied the whole log.
+using GroupHomes = std::map<raft::GroupId, Survivor*>;
+
 using ForcedGroups = std::map<raft::GroupId, ForcedGroup>;
 
 }  // namespace cairn::kv

@@ -9,6 +9,7 @@
 #include "kv/engine/core/undecided.h"
 #include "kv/node/hosting/disk/recovery.h"
 #include "kv/offline/recover/cluster_tables.h"
+#include "kv/offline/recover/stale_tokens.h"
 #include "kv/offline/restore/restored_locks.h"
 #include "kv/offline/restore/state_installer.h"
 #include "raft/core.h"
@@ -113,12 +114,14 @@ class PartitionRepair {
         term_(term),
         record_(record) {}
 
-  Result<void> run() {
+  Result<void> run(bool drops_access_tokens) {
     take_stock();
-    const Result<ClusterTables> tables = ClusterTables::read(groups_, map_);
+    Result<ClusterTables> tables = ClusterTables::read(groups_, map_);
     if (!tables) return tables.error();
     Result<void> done = remove_scratch_groups();
     if (done) done = found_missing_groups();
+    if (done) done = tables->take_newer_policy(groups_);
+    if (drops_access_tokens) tables->drop_access_tokens();
     for (auto& [id, group] : groups_)
       if (done) done = make_ready(group);
     if (done && record_.resharding.map) done = move_keys();
@@ -126,6 +129,9 @@ class PartitionRepair {
     for (const PartitionMap::Partition& partition : map_.partitions())
       if (done) done = tables->give_to(groups_.at(partition.group), new_.contains(partition.group));
     if (done) done = reunite_leases(groups_);
+    const Result<bool> has_any = done ? has_tokens(homes_) : done.error();
+    if (!has_any) return has_any.error();
+    if (*has_any) done = make_tokens_stale(groups_, clock_);
     return done ? note_gaps() : done;
   }
 
@@ -384,10 +390,22 @@ Result<FillingBackup> FillingBackup::open(wal::FileSystem& files, const std::str
   return FillingBackup{std::move(*file), *summary, *map, std::move(census)};
 }
 
+/// The newest copy of the users counts, and so the backup's only if no survivor has as new a one.
+Result<void> FillingBackup::check_access_tokens(const GroupHomes& homes,
+                                                const RecoveryOptions& options) const {
+  const auto has_users = [this](const auto& home) {
+    return home.second->engine->auth_floor(home.first) >= census.auth_revision();
+  };
+  if (options.keep_tokens || options.without_tokens || std::ranges::any_of(homes, has_users))
+    return {};
+  return census.refuse_live_tokens(summary.header.wall_ms, "");
+}
+
 Result<void> repair_partitions(const std::vector<std::unique_ptr<Survivor>>& survivors,
                                GroupHomes homes, const FillingBackup* backup, raft::Term term,
-                               ClusterRecord& record) {
-  return PartitionRepair(survivors, std::move(homes), backup, term, record).run();
+                               bool drops_access_tokens, ClusterRecord& record) {
+  return PartitionRepair(survivors, std::move(homes), backup, term, record)
+      .run(drops_access_tokens);
 }
 
 Error refusal_of_loss(const RecoveryLosses& losses) {

@@ -15,6 +15,7 @@
 #include "kv/node/hosting/disk/recovery.h"
 #include "kv/offline/recover/lost_identity.h"
 #include "kv/offline/recover/partition_repair.h"
+#include "kv/offline/recover/stale_tokens.h"
 #include "kv/offline/recover/surviving_logs.h"
 #include "kv/offline/recover/survivor.h"
 #include "raft/core.h"
@@ -26,15 +27,6 @@ namespace {
 /// No election that the dead may have held reaches so far ahead.
 constexpr std::uint64_t kTermsAhead = 1'000;
 constexpr std::size_t kKeysTold = 3;
-
-/// What the look at the directories has found, for the run that changes them.
-struct RepairPlan {
-  bool is_needed = false;
-  RecoveryLosses losses;
-  std::optional<FillingBackup> backup;
-  std::set<raft::GroupId> outdated;  // The backup has a newer state of these than any survivor.
-  RefusedDirectory refused;
-};
 
 class Recoverer {
  public:
@@ -57,6 +49,7 @@ class Recoverer {
       part.outdated = repair_.outdated.contains(part.group);
     recovery.cluster = next_.cluster_id;
     recovery.losses = repair_.losses;
+    recovery.makes_tokens_stale = repair_.makes_tokens_stale;
     if (repair_.backup) recovery.backup_ms = repair_.backup->summary.header.wall_ms;
     return recovery;
   }
@@ -78,7 +71,8 @@ class Recoverer {
     for (auto& [group, parts] : parts_)
       if (done && group != kMetadataGroup) done = force(group, parts);
     if (done) done = fence_others([](raft::GroupId group) { return group != kMetadataGroup; });
-    if (done && repair_.is_needed) done = repair();
+    if (done && (repair_.is_needed || repair_.makes_tokens_stale || options_.without_tokens))
+      done = repair();
     if (done) done = force(kMetadataGroup, parts_.at(kMetadataGroup));
     if (done) append_new_records();
     if (done) done = fence_others([](raft::GroupId group) { return group == kMetadataGroup; });
@@ -260,18 +254,27 @@ class Recoverer {
     const auto survives = [&](raft::GroupId group) { return homes->contains(group); };
     repair_.is_needed = may_be_unfinished || !handovers_agree(next_, states) ||
                         !std::ranges::all_of(next_.partition_map().groups(), survives);
-    if (!repair_.is_needed) return {};
+    if (!repair_.is_needed && !may_lack_writes()) return {};
     homes = apply_tails(false);
-    auto losses = homes ? survey_losses(next_, *homes) : homes.error();
+    const Result<bool> has_any = homes ? has_tokens(*homes) : homes.error();
+    if (!has_any) return has_any.error();
+    repair_.makes_tokens_stale = *has_any;
+    if (!repair_.is_needed) return {};
+    auto losses = survey_losses(next_, *homes);
     if (!losses) return losses.error();
     repair_.losses = std::move(*losses);
     if (backup) {
+      if (auto chosen = backup->check_access_tokens(*homes, options_); !chosen) return chosen;
       repair_.backup = std::move(backup);
       name_cluster();
       return {};
     }
     return repair_.losses.has_lost_keys() && !options_.gives_up ? refusal_of_loss(repair_.losses)
                                                                 : Result<void>();
+  }
+
+  [[nodiscard]] bool may_lack_writes() const {
+    return !dead_.empty() || std::ranges::any_of(survivors_, &Survivor::has_rebuilt_log);
   }
 
   /// Revisions rise along a partition's log, so they order two of its states whatever clocks say.
@@ -309,15 +312,15 @@ class Recoverer {
     for (const auto& survivor : survivors_)
       for (const wal::RecoveredGroup& log : survivor->log->recovered())
         term = std::max<raft::Term>(term, log.hard_state.term);
-    const Result<void> done =
-        repair_partitions(survivors_, std::move(*homes),
-                          repair_.backup ? &*repair_.backup : nullptr, term + kTermsAhead, next_);
+    const Result<void> done = repair_partitions(survivors_, std::move(*homes),
+                                                repair_.backup ? &*repair_.backup : nullptr,
+                                                term + kTermsAhead, options_.without_tokens, next_);
     return done ? write_identities() : done;
   }
 
   /// Those who are given up, and damaged logs, may have had revisions above the best log's end.
   Result<void> note_gaps() const {
-    if (dead_.empty() && std::ranges::none_of(survivors_, &Survivor::has_rebuilt_log)) return {};
+    if (!may_lack_writes()) return {};
     for (const auto& [group, parts] : parts_) {
       const Revision last = tails_.at(group).revision;
       for (const SurvivingLog& part : parts)

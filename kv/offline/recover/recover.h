@@ -58,6 +58,8 @@ struct RecoveryLosses {
 struct RecoveryOptions {
   bool gives_up = false;
   std::string backup{};  // the file that they are taken from
+  /// If the users come from the backup and it has live access tokens, one of these must be set.
+  bool keep_tokens = false, without_tokens = false;
 };
 
 struct Recovery {
@@ -70,6 +72,7 @@ struct Recovery {
   std::uint64_t backup_ms = 0;  // when the backup was taken, if one is needed
   /// The survivors whose logs were damaged. Their entries behind the damage are lost.
   std::vector<NodeNumber> damaged_logs{};
+  bool makes_tokens_stale = false;  // There are fencing tokens, and writes may be lost.
 };
 
 /// The directory that recover() has refused, if the fault lies with one.

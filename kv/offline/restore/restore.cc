@@ -47,12 +47,13 @@ std::uint64_t incarnation_of(const RestoreOptions& options, const BackupHeader& 
   seed += options.end_locks ? "\nend locks" : "\nstale tokens";
   if (options.at != 0) seed += "\nat " + std::to_string(options.at);
   if (options.without_users) seed += "\nwithout users";
+  if (options.without_tokens) seed += "\nwithout tokens";
   if (options.partitions != 0) seed += "\npartitions " + std::to_string(options.partitions);
   return never_zero(hash64(seed));
 }
 
 Result<net::FoundingRecord> new_cluster(const RestoreOptions& options, const BackupHeader& backup,
-                                        const Random64& random) {
+                                        std::uint32_t replicas, const Random64& random) {
   RestoreOptions sorted = options;
   std::sort(sorted.cluster.begin(), sorted.cluster.end(),
             [](const Member& a, const Member& b) { return a.id < b.id; });
@@ -69,7 +70,7 @@ Result<net::FoundingRecord> new_cluster(const RestoreOptions& options, const Bac
         {member.id, member.peer, incarnation_of(sorted, backup, member.id, random)});
   }
   if (!listed) return Error(Errc::kConfiguration, "--cluster does not list --id");
-  record.replicas = options.replicas;  // Nodes that are added later get the missing ones.
+  record.replicas = replicas;  // Nodes that are added later get the missing ones.
   record.cluster_id = compute_cluster_id(record);
   if (!valid_founding_record(record))
     return Error(Errc::kConfiguration, "the members are not distinct, or out of range");
@@ -81,8 +82,10 @@ bool is_left_out(std::string_view key, const RestoreOptions& options) {
   key.remove_prefix(1);
   // The new cluster has no backup yet.
   if (space == kConfigTable) return key == kBackupStatusKey || key == kChangeBackupKey;
-  return options.without_users && space == kPolicyTable && key != kPolicyHeadKey &&
-         !key.starts_with(role_record_key(""));
+  if (space != kPolicyTable || key == kPolicyHeadKey || key.starts_with(role_record_key("")))
+    return false;
+  return options.without_users ||
+         (options.without_tokens && key.front() != user_record_key(0).front());
 }
 
 /// Writes the partitions that belong here into an engine, as snapshots of the new cluster.
@@ -262,14 +265,25 @@ Result<void> check_access(const LockCensus& census, const BackupHeader& header,
     return Error(Errc::kConfiguration,
                  "access control was turned on after the last full backup, so the restored keys "
                  "would be open to all: add a later backup, or accept that with --allow-open");
-  if (options.keep_tokens && options.without_users)
-    return Error(Errc::kConfiguration, "give only one of --keep-tokens and --without-users");
-  const std::size_t tokens = census.live_access_tokens(header.wall_ms);
-  if (tokens == 0 || options.keep_tokens || options.without_users) return {};
-  return Error(Errc::kConfiguration,
-               "the backup has " + count_text(tokens, "live access token") +
-                   ", and any that you have revoked since would work again: add --keep-tokens and "
-                   "revoke those again, or leave all out with --without-users");
+  const bool drops_tokens = options.without_tokens || options.without_users;
+  if (options.keep_tokens && drops_tokens)
+    return Error(Errc::kConfiguration,
+                 "give --keep-tokens, or else --without-tokens or --without-users");
+  if (options.keep_tokens || drops_tokens) return {};
+  return census.refuse_live_tokens(header.wall_ms, ", or only roles with --without-users");
+}
+
+/// A backup has each partition's voters, but not the number that its cluster wanted. Where every
+/// node held every partition, that may have been higher.
+Result<std::uint32_t> replicas_of(const LockCensus& census, const RestoreOptions& options) {
+  if (options.replicas != 0) return options.replicas;
+  const auto had = static_cast<std::uint32_t>(census.voters_max());
+  const std::uint32_t usual = Options().replicas;
+  if (had < usual && had < census.voting_nodes() && had < options.cluster.size())
+    return Error(Errc::kConfiguration, "the backup's partitions had only " +
+                                           count_text(had, "replica") +
+                                           " each: say with --replicas how many they are to have");
+  return std::clamp<std::uint32_t>(had, usual, kReplicasMax);
 }
 
 Result<void> fill_engine(wal::FileSystem& files, const BackupFile& backup,
@@ -350,7 +364,9 @@ Result<Restored> restore_backup(wal::FileSystem& files, const BackupFile& backup
     }
     if (!covered) return covered.error();
   }
-  const auto record = new_cluster(options, summary->header, random);
+  const Result<std::uint32_t> replicas = replicas_of(locks, options);
+  if (!replicas) return replicas.error();
+  const auto record = new_cluster(options, summary->header, *replicas, random);
   if (!record) return record.error();
   const auto first = restored_record(*record, summary->header, locks, options);
   if (!first) return first.error();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "kv/command/util/count_text.h"
 #include "kv/engine/core/holding_records.h"
 #include "kv/engine/core/lease_records.h"
 #include "kv/engine/snapshot/snapshot_chunk.h"
@@ -24,8 +25,11 @@ bool is_waiter_timer(std::string_view key) {
 }  // namespace
 
 bool LockCensus::partition_begin(std::uint32_t partition, const StreamHead& head) {
-  if (const std::optional<GroupRecord> record = decode_replicated(head.replicated))
-    last_changes_[partition] = record->last_change;
+  const std::optional<GroupRecord> record = decode_replicated(head.replicated);
+  if (!record) return true;
+  last_changes_[partition] = record->last_change;
+  voters_max_ = std::max(voters_max_, record->config.voters.size());
+  for (const raft::NodeId voter : record->config.voters) voting_nodes_.insert(node_of(voter));
   return true;
 }
 
@@ -52,9 +56,16 @@ void LockCensus::note_policy_record(std::uint32_t partition, std::string_view ke
   }
 }
 
-std::size_t LockCensus::live_access_tokens(std::uint64_t date_ms) const {
-  return static_cast<std::size_t>(std::ranges::count_if(
+Result<void> LockCensus::refuse_live_tokens(std::uint64_t date_ms,
+                                            std::string_view further_choice) const {
+  const auto tokens = static_cast<std::size_t>(std::ranges::count_if(
       policy_.tokens, [date_ms](const auto& token) { return token.second.is_live(date_ms); }));
+  if (tokens == 0) return {};
+  return Error(Errc::kConfiguration,
+               "the backup has " + count_text(tokens, "live access token") +
+                   ", and any that you have revoked since would work again: add --keep-tokens and "
+                   "revoke those again, or keep only users and roles with --without-tokens" +
+                   std::string(further_choice));
 }
 
 void LockCensus::uncount_waiters(std::uint32_t partition, TableCounts& counts) const {

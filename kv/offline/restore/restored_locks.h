@@ -5,11 +5,13 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "kv/backup/backup_format.h"
+#include "kv/cluster/placement/member.h"
 #include "kv/command/codec/policy.h"
 #include "kv/engine/core/keyspace.h"
 #include "kv/offline/restore/restored_txns.h"
@@ -32,8 +34,14 @@ class LockCensus final : public BackupVisitor {
   /// Says whether access control was on in the backup. Each partition has a copy of the access
   /// policy, and the newest copy decides.
   [[nodiscard]] bool has_access_control() const { return policy_.enabled; }
-  /// Counts the access tokens that were neither revoked nor expired at that time.
-  [[nodiscard]] std::size_t live_access_tokens(std::uint64_t date_ms) const;
+  [[nodiscard]] std::uint64_t auth_revision() const { return policy_.revision; }
+  /// Fails if an access token was neither revoked nor expired at that time. The error names the
+  /// caller's choices, and ends with `further_choice`.
+  [[nodiscard]] Result<void> refuse_live_tokens(std::uint64_t date_ms,
+                                                std::string_view further_choice) const;
+  /// Returns the voters that the partitions had: the most of any one, and the nodes of all.
+  [[nodiscard]] std::size_t voters_max() const { return voters_max_; }
+  [[nodiscard]] std::size_t voting_nodes() const { return voting_nodes_.size(); }
   [[nodiscard]] std::uint64_t held() const { return held_; }
   /// Returns the names of the first few locks that are held.
   [[nodiscard]] const std::vector<std::string>& names() const { return names_; }
@@ -48,6 +56,8 @@ class LockCensus final : public BackupVisitor {
   Policy policy_;                                  // the newest copy
   std::optional<std::uint32_t> policy_partition_;  // which has that copy
   std::map<std::uint32_t, Revision> last_changes_;
+  std::size_t voters_max_ = 0;
+  std::set<NodeNumber> voting_nodes_;
   std::uint64_t held_ = 0;
   std::vector<std::string> names_;
   std::map<std::uint32_t, std::uint32_t> waiter_timers_;  // by partition

@@ -216,6 +216,13 @@ class Local(Shipped):
                 self.expect_refusal(file.name)
                 self.assertIn(file.name, kvctl("verify", self.dir).stderr)
             file.write_bytes(whole)
+        (self.dir / "node2").mkdir()
+        misplaced = last
+        for place in (self.dir / f"{last.name}.gz", self.dir / "node2" / last.name):
+            misplaced = misplaced.rename(place)
+            self.expect_refusal(f"{misplaced} may have newer writes")
+            self.assertIn(misplaced.name, kvctl("verify", self.dir).stderr)
+        last.write_bytes(misplaced.read_bytes())  # What stays in the subfolder is then no newer.
         middle.unlink()
         self.expect_refusal(f"hole: no file has the changes that follow {first}")
         self.expect_refusal("copy each node's backup_dir")

@@ -159,6 +159,59 @@ class Recover(unittest.TestCase):
                              {f"k{i}": "new" if f"k{i}" in kept else "old" for i in range(30)})
             self.assertEqual(cluster.kvctl("backup", backup + "2")[0], 0)
 
+    def test_LocksMayHaveChangedHandsInTheLostWrites_TheirTokensAreStaleInEveryPartition(self):
+        with Cluster(flags=["--partitions", "2"]) as cluster:
+            one, _, three = cluster.nodes
+            self.assertEqual(cluster.kvctl("partitions", "3", "--wait")[0], 0)
+
+            def fenced_puts(node, fence):
+                return {node.put(f"k{i}", b"v", **{"If-Fence": fence}).json().get("code")
+                        for i in range(12)}
+            tokens = {name: one.ask("PUT", f"/v1/locks/{name}?ttl=600", b"ann").json()["token"]
+                      for name in ("held", "free")}
+            for name, token in tokens.items():
+                self.assertEqual(fenced_puts(one, f"{name}={token}"), {None})
+            released = one.ask("DELETE", f"/v1/locks/free?token={tokens['free']}")
+            self.assertEqual(released.status, 200)
+            self.assertEqual(len(read_all(three)), 12)
+            for node in cluster.nodes:
+                node.kill()
+            status, said = kvctl("recover", "--survivor", three.data_dir, "--yes")
+            self.assertEqual(status, 0, said)
+            three.start()
+            wait_until(three.ready, 20, "it serves alone")
+            for name, token in tokens.items():
+                self.assertEqual(fenced_puts(three, f"{name}={token}"), {"stale_token"})
+            self.assertIn("all fencing tokens become stale", said)
+            self.assertTrue(three.ask("GET", "/v1/locks/held").json()["held"])
+            token = three.ask("PUT", "/v1/locks/free?ttl=600", b"eve").json()["token"]
+            self.assertEqual(fenced_puts(three, f"free={token}"), {None})
+
+    def test_UsersComeFromTheBackup_ItsTokensComeBackOnlyByChoice(self):
+        with Cluster() as cluster:
+            one, two, three = cluster.nodes
+            three.write("k", b"v")
+            three.stop()
+            admin = {"Authorization": "Bearer " + wait_until(
+                lambda: cluster.kvctl("auth", "init")[1].strip(), 10, "auth init")}
+            wait_until(lambda: one.put("k", b"w", **admin).status == 200, 10, "a later write")
+            backup = pathlib.Path(cluster.dir, "backup")
+            backup.write_bytes(one.ask("GET", "/v1/backup", None, admin).body)
+            one.kill()
+            two.kill()
+            recover = ("recover", "--survivor", three.data_dir, "--fill-from", backup, "--yes")
+            status, said = kvctl(*recover)
+            self.assertEqual((status, "--keep-tokens" in said), (1, True), said)
+            status, said = kvctl(*recover, "--without-tokens")
+            self.assertEqual(status, 0, said)
+            token = pathlib.Path(cluster.dir, "admin.token")
+            cluster.flags = ["--admin-token-to", str(token)]
+            three.start()
+            wait_until(token.exists, 20, "a new token")
+            self.assertEqual(three.ask("GET", "/v1/kv/k", None, admin).status, 401)
+            admin = {"Authorization": "Bearer " + token.read_text().strip()}
+            self.assertEqual(three.ask("GET", "/v1/kv/k", None, admin).status, 200)
+
     def test_SurvivorThatJoinedLater_TakesTheFoundersBack_AndKnowsWhatItLost(self):
         with Cluster(size=2, flags=["--replicas", "3"]) as cluster:
             founders = list(cluster.nodes)

@@ -177,6 +177,34 @@ class Restore(unittest.TestCase):
             new.start()
             self.assertEqual(node.ask("PUT", "/v1/kv/k", b"v", admin).status, 200)
 
+    def test_users_and_roles_come_back_without_their_tokens(self):
+        with Cluster(1, ["--partitions", "4"]) as old, self.unstarted(1) as new:
+            admin = {"Authorization": "Bearer " + old.kvctl("auth", "init")[1].strip()}
+            self.assertEqual(old.nodes[0].ask("PUT", "/v1/auth/users/ann", "{}", admin).status, 200)
+            file, node = os.path.join(old.dir, "backup"), new.nodes[0]
+            pathlib.Path(file).write_bytes(old.nodes[0].ask("GET", "/v1/backup", None, admin).body)
+            self.restore(new, node, file, "--without-tokens")
+            token = pathlib.Path(new.dir, "admin.token")
+            new.flags = ["--admin-token-to", str(token)]
+            new.start()
+            wait_until(token.exists, 10, "a new token")
+            self.assertEqual(node.ask("PUT", "/v1/kv/k", b"v", admin).status, 401)
+            admin = {"Authorization": "Bearer " + token.read_text().strip()}
+            self.assertEqual(node.ask("GET", "/v1/auth/users/ann", None, admin).status, 200)
+
+    def test_the_number_of_replicas_is_kept_or_asked_for(self):
+        with Cluster(4, ["--replicas", "4"]) as old, self.unstarted(4) as new:
+            old.nodes[0].write("k", b"v")
+            file = self.back_up(old)
+            for node in new.nodes:
+                self.assertEqual(self.restore(new, node, file)[0]["partitions_here"], 1)
+        with Cluster(2, ["--replicas", "1", "--partitions", "4"]) as old:
+            restore = ("restore", self.back_up(old), "--data-dir", os.path.join(old.dir, "new"),
+                       "--id", "1", "--cluster", "1=127.0.0.1:1,2=127.0.0.1:2")
+            status, _, said = old.kvctl(*restore)
+            self.assertEqual((status, "say with --replicas" in said), (2, True), said)
+            self.assertEqual(old.kvctl(*restore, "--replicas", "1")[0], 0)
+
     def test_the_settings_of_other_programs_outlast_emptying_and_restoring(self):
         page = (pathlib.Path(__file__).parents[3] / "docs/disks.md").read_text()
         empty, = (line for line in page.splitlines() if line.startswith("cd /var/lib/cairn"))

@@ -28,7 +28,7 @@ struct RestoreOptions {
   std::string data_dir{};         // absent or empty, but for backups and a lost+found
   std::uint64_t node_id = 0;      // 0 with an empty `cluster`: a store of one node
   std::vector<Member> cluster{};  // the new cluster's members; the same list for each of them
-  std::uint32_t replicas = 3;
+  std::uint32_t replicas = 0;     // 0: as many as the partitions had, and at least three
   /// Restores of one backup to the same members form distinct clusters if their tokens differ.
   std::string token{};
   /// New revisions will also exceed this revision. Use it after clocks were wrong.
@@ -63,8 +63,10 @@ struct RestoreOptions {
   std::string history{};
 
   /// Keeps the access tokens of a file or a folder, even those that were revoked after the backup.
-  /// A backup with live tokens is refused without either this or `without_users`.
+  /// A backup with live tokens is refused without this, `without_tokens` or `without_users`.
   bool keep_tokens = false;
+  /// Leaves out the access tokens. Users and roles stay, and so does access control if it was on.
+  bool without_tokens = false;
 };
 
 /// What a restore to another revision than the backup's own could not recover.
