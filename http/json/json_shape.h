@@ -84,7 +84,7 @@ class JsonWriter : public JsonVisitor<JsonWriter> {
   static bool is_unset(const T& value) {
     if constexpr (JsonText<T> || JsonList<T>)
       return value.empty();
-    else if constexpr (std::integral<T> || std::same_as<T, std::chrono::milliseconds>)
+    else if constexpr (std::integral<T> || std::derived_from<T, std::chrono::milliseconds>)
       return value == T{};
     else
       return false;
@@ -98,6 +98,8 @@ class JsonWriter : public JsonVisitor<JsonWriter> {
       append_signed(out_, value);
     else if constexpr (std::unsigned_integral<T>)
       write_number(value, how);
+    else if constexpr (std::derived_from<T, std::chrono::milliseconds>)
+      append_seconds(out_, value);
     else if constexpr (JsonText<T>)
       write_text(value, how);
     else if constexpr (JsonOptional<T>)
@@ -107,7 +109,6 @@ class JsonWriter : public JsonVisitor<JsonWriter> {
     else
       object<kv::FieldList<T>>(value);
   }
-  void write(std::chrono::milliseconds time, kv::FieldStyle) { append_seconds(out_, time); }
   void write(std::chrono::microseconds time, kv::FieldStyle) { append_milliseconds(out_, time); }
   void write(kv::PartitionName name, kv::FieldStyle);
   void write(const JsonCounts& counts, kv::FieldStyle);
@@ -183,6 +184,7 @@ class BodyReader : public JsonVisitor<BodyReader> {
   void read(std::int64_t& field, kv::FieldStyle) { field = in_.signed_number(); }
   void read(std::string& field, kv::FieldStyle how);
   void read(std::chrono::milliseconds& field, kv::FieldStyle how);
+  void read(kv::Ttl& field, kv::FieldStyle) { field = in_.duration(); }
   std::uint64_t number(kv::FieldStyle how, std::uint64_t most);
   [[nodiscard]] std::string hint() const;
 
@@ -235,7 +237,7 @@ class SchemaWriter : public JsonVisitor<SchemaWriter> {
     else if constexpr (JsonText<T>)
       return typed("string", how.has(style::kCursor) ? kBase64Url : "", or_null);
     else if constexpr (std::convertible_to<T, std::chrono::microseconds>)
-      return duration(std::same_as<T, std::chrono::milliseconds>);
+      return duration(std::derived_from<T, std::chrono::milliseconds>);
     else if constexpr (std::same_as<T, kv::PartitionName>)
       return R"({"oneOf":[{"type":"integer","minimum":0},{"const":"metadata"}]})";
     else if constexpr (std::same_as<T, JsonCounts>)

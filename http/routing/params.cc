@@ -248,7 +248,7 @@ Params::WriteTerms Params::write_terms(bool create) {
   terms.options.idempotency_key = idempotency_key();
   terms.options.fence = fence();
   if (create && !query_.empty()) {
-    terms.options.ttl = ttl();
+    if (const auto time = ttl(); time.count() != 0) terms.options.ttl = time;
     terms.options.lease = lease();
     terms.options.keep_ttl = flag("keep_ttl");
     if (terms.options.lease != 0 && terms.options.ttl.count() > 0)

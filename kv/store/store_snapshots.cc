@@ -38,7 +38,7 @@ Snapshot::~Snapshot() = default;
 Snapshot::Snapshot(Snapshot&&) noexcept = default;
 Snapshot& Snapshot::operator=(Snapshot&&) noexcept = default;
 
-Result<std::optional<Item>> Snapshot::get(StringViewArg key) const {
+StrictResult<std::optional<Item>> Snapshot::get(StringViewArg key) const {
   if (!impl_) return snapshot_moved_from();
   return impl_->view->get(key);
 }

@@ -18,6 +18,7 @@ const writes = [
 const [lease, lock] = [client.lease(600), client.lock("o", { ttl: 600 })];
 for (const write of writes) {
   await assert.rejects(write({ ttl: NaN }), /ttl is NaN/);
+  await assert.rejects(write({ ttl: 0 }), /ttl/);
   await assert.rejects(write({ ttl: -Infinity }), /ttl/);
   await assert.rejects(write({ ttl: () => 60 }), /function/);
   await assert.rejects(write({ lease }), /await it/);

@@ -46,7 +46,7 @@ OPENS_A_STORE = """
 #include <cairn/kv/store.h>
 int main() {
   auto store = cairn::kv::Store::open({.storage = cairn::kv::Storage::kMemory});
-  return !store || !store->txn({.then = {cairn::kv::TxnOp::add("n", 1)}});
+  return !store || store->txn({.then = {cairn::kv::TxnOp::add("n", 1)}}).has_error();
 }
 """
 CONNECTS = """

@@ -148,7 +148,7 @@ void probe_node(const std::stop_token& stop, const Nodes& nodes, std::size_t nod
     const std::shared_ptr<kv::Store> store = nodes.at(node);
     const auto is_ready = [&store] { return store->not_ready_reasons().empty(); };
     const CallTimer timer;
-    failures = is_ready() && !store->get("0probe") && is_ready() ? failures + 1 : 0;
+    failures = is_ready() && store->get("0probe").has_error() && is_ready() ? failures + 1 : 0;
     if (failures == 0) served_at_ms = now_ms();
     require(failures < 3 || now_ms() - served_at_ms < 15'000,
             name + " is ready, and fails its gets");

@@ -78,7 +78,7 @@ std::span<const Change> Writer::commit(kv::Revision revision, std::span<const Ch
   return model_.commit(revision);
 }
 
-std::span<const Change> Writer::put(KeySpan among, milliseconds ttl) {
+std::span<const Change> Writer::put(KeySpan among, kv::Ttl ttl) {
   Change change = change_of(dice_.between(among.begin, among.end - 1), false);
   if (ttl != milliseconds{}) change.after.may_expire_from_ms = now_ms() + ttl.count();
   const kv::WriteOptions options{.return_previous = dice_.one_in(4),

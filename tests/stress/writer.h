@@ -27,7 +27,7 @@ class Writer {
   [[nodiscard]] kv::Revision revision() const { return revision_; }
 
  private:
-  std::span<const Change> put(KeySpan among, milliseconds ttl);
+  std::span<const Change> put(KeySpan among, kv::Ttl ttl);
   std::span<const Change> remove();
   std::span<const Change> batch(const std::vector<Change>& changes);
   std::span<const Change> transaction();

@@ -84,6 +84,23 @@ class Headers(unittest.TestCase):
                            "kv.transact([](Transaction&) { return 7; }); }")
         self.assertEqual(["try_transact" in error for error in errors], [True] * len(calls))
 
+    def test_TestingAnAnswerThatCanMeanNo_IsRefusedWithAdvice_UnlessItHasAName(self):
+        def errors(body):
+            return errors_of("#include <cairn/kv/async.h>\nusing namespace cairn::kv;\n"
+                             "#include <boost/asio/use_awaitable.hpp>\nnamespace asio = boost::asio;"
+                             "asio::awaitable<void> use(Store& store) {" + body + "co_return; }")
+
+        direct = errors('if (store.get("k")); if (!store.read("k")); while (store.txn({}));'
+                        "if (store.transact({}) && true);"
+                        'if (auto named = store.get("k")); const Result<TxnResult> r = store.txn({});')
+        generic = errors('if (store.snapshot()->get("k")); if (store.ask(Txn()));'
+                         'if (co_await async_get(store, "k", asio::use_awaitable));')
+        self.assertCountEqual(re.findall(r"too: test (\S+),", "".join(direct)),
+                              ["get(key).value()", ".value().item", ".value().succeeded",
+                               ".value().committed"])
+        self.assertEqual((len(direct), ["too: test" in error for error in generic]),
+                         (4, [True] * 3))
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -47,6 +47,7 @@ struct PlainWriter {
 
  private:
   void write(bool flag) { append_le(out, static_cast<std::uint8_t>(flag)); }
+  void write(RemainingTtl time) { write(std::chrono::milliseconds(time)); }
   void write(std::chrono::milliseconds time) { write(static_cast<std::uint64_t>(time.count())); }
   void write(const std::string& text) { append_sized(out, text); }
   void write(const Answer& answer) { write(encode_answer(answer)); }
@@ -95,6 +96,7 @@ class PlainReader {
     flag = byte != 0;
     valid_ = valid_ && byte <= 1;
   }
+  void read(RemainingTtl& time) { read(static_cast<std::chrono::milliseconds&>(time)); }
   void read(std::chrono::milliseconds& time) {
     time = std::chrono::milliseconds(in_.le<std::uint64_t>());
   }

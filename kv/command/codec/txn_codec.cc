@@ -136,7 +136,7 @@ bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
     op.by = op.kind == TxnOp::Kind::kAdd ? static_cast<std::int64_t>(in.le<std::uint64_t>()) : 0;
     op.value = puts ? in.sized() : std::string_view();
     op.lease = puts || timed_add ? in.le<std::uint64_t>() : 0;
-    op.ttl = std::chrono::milliseconds(puts || timed_add ? in.le<std::uint32_t>() : 0);
+    op.ttl = RemainingTtl(puts || timed_add ? in.le<std::uint32_t>() : 0);
     if (timed_add != adds_with_lifetime(op) || bounded != has_bounds(op)) return false;
   }
   return true;

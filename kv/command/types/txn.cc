@@ -57,7 +57,7 @@ TxnOp TxnOp::add(StringArg key, std::int64_t by) {
   return {.kind = Kind::kAdd, .key = std::move(key), .by = by};
 }
 
-TxnOp TxnOp::add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl) {
+TxnOp TxnOp::add(StringArg key, std::int64_t by, Ttl ttl) {
   return {.kind = Kind::kAdd, .key = std::move(key), .by = by, .ttl = ttl};
 }
 

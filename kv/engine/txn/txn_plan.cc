@@ -213,7 +213,7 @@ void TxnPlanner::put(const TxnOp& op, std::string_view value, const std::optiona
   PlannedWrite write{.key = op.key,
                      .value = value,
                      .lease = keeps ? stored->lease : op.lease,
-                     .ttl_ms = ttl_ms_of(keeps ? stored->ttl : op.ttl),
+                     .ttl_ms = ttl_ms_of(keeps ? Ttl(stored->ttl) : op.ttl),
                      .keeps_lifetime = keeps};
   const KeyStamps before = stored ? stamps_of(*stored) : stamps(op.key);
   write.after = {before.version != 0 ? before.create_revision : revision_, revision_,

@@ -74,7 +74,7 @@ class GuardedStory : public Story {
     change({.action = AuthAction::kPutRole, .name = user, .grants = std::move(grants)}, at);
   }
   /// Adds a user with a role of the same name, and returns it with a token.
-  Caller add_user(const std::string& user, std::vector<Grant> grants, milliseconds ttl = {}) {
+  Caller add_user(const std::string& user, std::vector<Grant> grants, Ttl ttl = {}) {
     set_rights(user, std::move(grants));
     change({.action = AuthAction::kPutUser, .name = user, .roles = {user}});
     return showing(

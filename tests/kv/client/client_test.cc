@@ -407,7 +407,7 @@ TEST_F(ClientTest, AllNodesDown_CallEndsInTime_WithCommittedNo) {
   EXPECT_EQ(refused.error().committed, Committed::kNo);
   ReadOptions read;
   read.timeout = milliseconds{300};
-  EXPECT_FALSE(client.get("k", read));
+  EXPECT_TRUE(client.get("k", read).has_error());
 }
 
 TEST_F(ClientTest, NodeComesBack_ClientFindsItAgain) {

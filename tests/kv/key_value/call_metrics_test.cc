@@ -13,7 +13,7 @@ TEST(OwnCalls, AreCountedOnce_ByKindAndOutcome_OnEveryPath) {
   store.put("k", "v").value();
   store.as({}).put("k", "v").value();
   EXPECT_FALSE(store.put("k", "v", {.if_absent = true}));
-  EXPECT_FALSE(store.get(""));
+  EXPECT_TRUE(store.get("").has_error());
   store.txn({.then = {TxnOp::add("n", 1)}}).value();
   store.keep_alive(store.grant_lease(std::chrono::hours{1}).value().id).value();
   store.scan({}).value();

@@ -19,7 +19,7 @@ class SteadyLoad : public Story {
     int count = 1;
     int keys = 1;  // in each write
     std::size_t value_bytes = 1;
-    milliseconds ttl{0};
+    Ttl ttl{};
     std::string prefix = "load/";
   };
 

@@ -39,7 +39,7 @@ TEST_F(CostTest, ReadsOfAbsentKeys_WriteNothing_EvenBesideAWriterOfOtherKeys) {
     const auto read_all = [](Transaction& t) {
       for (int i = 0; i < 50; ++i) EXPECT_FALSE(t.get("absent/" + std::to_string(i)));
     };
-    return store().transact(read_all) && revisions() == before;
+    return store().transact(read_all).has_value() && revisions() == before;
   }));
 }
 

@@ -349,7 +349,7 @@ TEST_F(DirectReadsTest, Limits_HoldForGuestsAndLeaveTheProgramAlone) {
   open(limited);
   Store guest = store().as({.address = "192.0.2.1"});
   int refused = 0;
-  for (int i = 0; i < 50; ++i) refused += guest.get("k") ? 0 : 1;
+  for (int i = 0; i < 50; ++i) refused += guest.get("k").has_error() ? 1 : 0;
   EXPECT_GT(refused, 0);
   EXPECT_EQ(direct_reads(store()), 0);
   EXPECT_TRUE(is_direct([this] { EXPECT_EQ(get("k"), "-"); }));
@@ -397,13 +397,15 @@ TEST(DirectReadsInCluster, WithoutAQuorum_OnlyWeakReadsAreAnswered) {
   cluster.stop(3);
   const milliseconds timeout{100};
   const ReadOptions lease{.consistency = Consistency::kLease, .timeout = timeout};
-  EXPECT_TRUE(eventually(node, [&] { return !node.get("k", lease); }));
-  EXPECT_FALSE(node.get("k", {.timeout = timeout}));
-  EXPECT_FALSE(node.get(
-      "k", {.consistency = Consistency::kBounded, .timeout = timeout, .max_age = timeout}));
-  EXPECT_FALSE(node.get(
-      "k",
-      {.consistency = Consistency::kCausal, .min_revision = written + 99'999, .timeout = timeout}));
+  EXPECT_TRUE(eventually(node, [&] { return node.get("k", lease).has_error(); }));
+  EXPECT_TRUE(node.get("k", {.timeout = timeout}).has_error());
+  EXPECT_TRUE(
+      node.get("k", {.consistency = Consistency::kBounded, .timeout = timeout, .max_age = timeout})
+          .has_error());
+  EXPECT_TRUE(node.get("k", {.consistency = Consistency::kCausal,
+                             .min_revision = written + 99'999,
+                             .timeout = timeout})
+                  .has_error());
 
   const BlockedCallback held(node);
   const ReadResult read =

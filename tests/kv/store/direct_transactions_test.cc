@@ -45,7 +45,7 @@ TEST_F(DirectTransactionsTest, Reads_NeedNoTaskOfTheLoop) {
     ASSERT_TRUE(eventually(store(), [&] {
       const double before = direct_reads();
       const auto lists = [](Transaction& t) { (void)t.list("k/"); };
-      return store().transact(lists) && direct_reads() > before;
+      return store().transact(lists).has_value() && direct_reads() > before;
     }));
     const BlockedCallback held(store());
     const auto items = store().get_many({keys[7], "absent", keys[7]}).value();

@@ -23,7 +23,7 @@ inline constexpr bool kWrites = true;
 template <class T, class Answer = T, class Start, class Token>
 auto initiate_stoppable(bool writes, std::optional<std::stop_token> given, Start start,
                         Token&& token) {
-  return boost::asio::async_initiate<Token, void(Result<T>)>(
+  return boost::asio::async_initiate<Token, void(ResultFor<T>)>(
       [writes](auto handler, const std::optional<std::stop_token>& of_caller, Start go) {
         auto pending = std::make_shared<PendingHandler<decltype(handler)>>(std::move(handler));
         pending->connect(writes, of_caller);

@@ -55,7 +55,7 @@ namespace cairn::kv {
 /// is overwritten meanwhile on disk, but no write buffer. Release it before the store's stop().
 class Snapshot {
  public:
-  [[nodiscard]] Result<std::optional<Item>> get(StringViewArg key) const;
+  [[nodiscard]] StrictResult<std::optional<Item>> get(StringViewArg key) const;
   /// It is as fresh as snapshot() was asked for, whatever `consistency` and `max_age` say here.
   [[nodiscard]] Result<ScanResult> scan(const ScanOptions& options) const;
   /// Returns an iterator (<cairn/kv/iterator.h>) that stands at the first item of the range.

@@ -69,7 +69,7 @@ inline constexpr bool kTellsFailure<std::optional<T>> = kTellsFailure<T>;
 /// key permanent, and an add leaves its lifetime alone.
 struct Lifetime {
   LeaseId lease = 0;
-  std::chrono::milliseconds ttl{0};
+  Ttl ttl{};
   bool keep_ttl = false;
 };
 

@@ -92,15 +92,15 @@ struct TxnOp {
   enum class Kind : std::uint8_t { kPut, kRemove, kGet, kList, kAdd, kRemovePrefix };
 
   Kind kind = Kind::kGet;
-  std::string key{};                 // the key or the prefix
-  std::string value{};               // kPut
-  std::int64_t by = 0;               // kAdd
-  ListLimit limit{};                 // kList
-  bool return_previous = false;      // kPut and kRemove
-  LeaseId lease = 0;                 // kPut and kAdd, as in WriteOptions
-  std::chrono::milliseconds ttl{0};  // kPut and kAdd, as in WriteOptions
-  std::string start{};               // kList, as in KeyBounds
-  std::string end{};                 // kList, as in KeyBounds
+  std::string key{};             // the key or the prefix
+  std::string value{};           // kPut
+  std::int64_t by = 0;           // kAdd
+  ListLimit limit{};             // kList
+  bool return_previous = false;  // kPut and kRemove
+  LeaseId lease = 0;             // kPut and kAdd, as in WriteOptions
+  Ttl ttl{};                     // kPut and kAdd, as in WriteOptions
+  std::string start{};           // kList, as in KeyBounds
+  std::string end{};             // kList, as in KeyBounds
   /// kPut and kAdd, as in WriteOptions. Only a put needs feature level 11 for it.
   bool keep_ttl = false;
 
@@ -117,10 +117,10 @@ struct TxnOp {
   /// kNotANumber or kOutOfRange. The key keeps its ttl or lease.
   [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by);
   /// Adds to a number, and makes the key expire `ttl` from now.
-  [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, std::chrono::milliseconds ttl);
+  [[nodiscard]] static TxnOp add(StringArg key, std::int64_t by, Ttl ttl);
   /// A number beyond std::int64_t fails the transaction with kOutOfRange.
   template <std::unsigned_integral Unsigned>
-  [[nodiscard]] static TxnOp add(StringArg key, Unsigned by, std::chrono::milliseconds ttl = {}) {
+  [[nodiscard]] static TxnOp add(StringArg key, Unsigned by, Ttl ttl = {}) {
     TxnOp operation = add(std::move(key), static_cast<std::int64_t>(by), ttl);
     operation.value = detail::digits_beyond_int64(by);
     return operation;
@@ -129,7 +129,7 @@ struct TxnOp {
   template <std::floating_point Fraction>
   static TxnOp add(StringArg key, Fraction by) = delete;
   template <std::floating_point Fraction>
-  static TxnOp add(StringArg key, Fraction by, std::chrono::milliseconds ttl) = delete;
+  static TxnOp add(StringArg key, Fraction by, Ttl ttl) = delete;
   /// Deletes all keys with this prefix, which must not be empty (kBadRequest).
   [[nodiscard]] static TxnOp remove_prefix(StringArg prefix);
 
