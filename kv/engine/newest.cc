@@ -31,7 +31,7 @@ EngineResult<std::optional<Item>> read_newest_item(const Database& database, con
     auto item = read_item_at(database, nullptr, group.id, generation, key);
     if (item && *item && lifetime_word(**item) != 0) {
       // Hiding needs one moment: a tick may remove the item and its deadline between two reads.
-      const Moment moment = hides_expired(groups) ? database.moment() : nullptr;
+      const Moment moment = groups.hides_expired() ? database.moment() : nullptr;
       if (moment) item = read_item_at(database, moment, group.id, generation, key);
       const TtlCountdown ttls{
           database,

@@ -77,13 +77,6 @@ std::optional<std::size_t> visit(std::string_view key, std::string_view record, 
 
 }  // namespace
 
-bool hides_expired(const Groups& groups) {
-  if (!groups.lease_time_runs_on) return false;
-  bool is_late = false;
-  groups.for_each([&](const Group& group) { is_late = is_late || group.timers.has_backlog(); });
-  return is_late;
-}
-
 EngineResult<std::optional<Item>> read_item_at(const Database& database, const Moment& moment,
                                                raft::GroupId group, std::uint64_t generation,
                                                std::string_view key) {

@@ -17,10 +17,6 @@
 
 namespace cairn::kv {
 
-/// Says whether a store that counts its closed time has yet to remove what expired before it was
-/// opened. Only then do reads hide expired keys, since writes still find them.
-[[nodiscard]] bool hides_expired(const Groups& groups);
-
 class SnapshotView final : public EngineView {
   struct Heads;
 
@@ -40,7 +36,7 @@ class SnapshotView final : public EngineView {
       : database_(database),
         groups_(groups),
         made_at_ms_(groups.clock_ms()),
-        hides_expired_(hides_expired(groups)),
+        hides_expired_(groups.hides_expired()),
         gaps_(gaps),
         brief_(life == Life::kBrief ? database.moment() : nullptr),
         lasting_(life == Life::kLasting ? database.lasting_moment() : nullptr),

@@ -149,6 +149,14 @@ class Groups {
   bool lease_time_runs_on = false;
 
   [[nodiscard]] std::uint64_t clock_ms() const { return lease_clock ? lease_clock() : 0; }
+  /// Says whether a store that counts its closed time has yet to remove what expired before it was
+  /// opened. Only then do reads hide expired keys, since log entries still find them.
+  [[nodiscard]] bool hides_expired() const {
+    if (!lease_time_runs_on) return false;
+    bool is_late = false;
+    for_each([&](const Group& group) { is_late = is_late || group.timers.has_backlog(); });
+    return is_late;
+  }
   /// Returns the lease time that a read at `at_ms` shows, if its state has `applied_ms`.
   [[nodiscard]] std::uint64_t shown_time_ms(raft::GroupId id, std::uint64_t applied_ms,
                                             std::uint64_t at_ms) const {

@@ -1,11 +1,15 @@
 #include "kv/engine/leases/lease_reader.h"
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "kv/command/codec/footprint.h"
 #include "kv/command/codec/lease_command.h"
+#include "kv/command/codec/lease_id.h"
+#include "kv/command/codec/lifetime_word.h"
 #include "kv/command/util/range.h"
 #include "kv/engine/core/digest.h"
 #include "kv/engine/core/groups.h"
@@ -47,6 +51,16 @@ struct FrozenGroup {
     record.word = StateHash::record_word(Record::kSpace, key, bytes);
     return record;
   }
+
+  [[nodiscard]] EngineResult<std::optional<ItemMeta>> meta_of(std::string_view key) const {
+    std::string item;
+    const auto found = database.get_stored(prefix(Space::kCurrent).append(key), &item, moment);
+    if (!found) return found.error();
+    if (!*found) return std::optional<ItemMeta>();
+    std::optional<ItemMeta> meta = parse_stored_item(item);
+    if (!meta) return database.corrupt();
+    return meta;
+  }
 };
 
 EngineResult<FrozenGroup> freeze_group(const Database& database, const Groups& groups,
@@ -66,19 +80,13 @@ EngineResult<FrozenGroup> freeze_group(const Database& database, const Groups& g
 EngineResult<void> list_attached(const FrozenGroup& group, LeaseId id, std::size_t keys_max,
                                  LeaseReport& report) {
   constexpr std::size_t kBytesMax = 4u << 20;
-  const std::string items = group.prefix(Space::kCurrent);
   Cursor cursor(group.database, group.prefix(Space::kLeaseKey) + numbered_key(id), group.moment,
                 false);
-  std::string item;
   for (std::size_t bytes = 0; cursor.valid() && !report.more; cursor.next()) {
     if (!group.owns(cursor.key())) continue;
-    const auto found =
-        group.database.get_stored(items + std::string(cursor.key()), &item, group.moment);
-    if (!found) return found.error();
-    if (!*found) continue;
-    const std::optional<ItemMeta> meta = parse_stored_item(item);
-    if (!meta) return group.database.corrupt();
-    if (meta->mod_revision != decode_revision(cursor.value())) continue;
+    const auto meta = group.meta_of(cursor.key());
+    if (!meta) return meta.error();
+    if (!*meta || (*meta)->mod_revision != decode_revision(cursor.value())) continue;
     bytes += cursor.key().size();
     report.more = report.keys.size() == keys_max || bytes > kBytesMax;
     if (!report.more) report.keys.emplace_back(cursor.key());
@@ -135,6 +143,68 @@ EngineResult<std::optional<std::string>> walk_records(const FrozenGroup& group,
   return std::optional<std::string>();
 }
 
+/// Collects what is overdue in one group, until it has enough for the next step.
+struct OverdueWalk {
+  const Groups& groups;
+  const FrozenGroup& group;
+  Overdue found{};
+
+  [[nodiscard]] bool has_enough() const {
+    constexpr std::size_t kKeysMax = 1000;
+    return found.has_lease || found.removal.operations().size() >= kKeysMax;
+  }
+
+  EngineResult<void> look_at_lease(const FrozenGroup& where, LeaseId id) {
+    const auto lease = where.read<LeaseRecord>(numbered_key(id));
+    if (!lease) return lease.error();
+    const raft::GroupId home = partition_group(home_of(id));
+    if (lease->stored() && (lease->ended() || lease->branch == 0 || home == where.id)) {
+      found.has_lease |= lease->ended() || lease->deadline_ms <= where.head.lease_elapsed;
+      return {};
+    }
+    // Only the granting partition knows the deadline of a lease.
+    if (home == where.id || groups.find(home) == nullptr) return {};
+    const auto at_home = freeze_group(group.database, groups, home);
+    if (!at_home) return at_home.error();
+    return look_at_lease(*at_home, id);
+  }
+
+  EngineResult<void> look_at_item(std::string_view key, const ItemMeta& meta) {
+    if (const LeaseId id = lease_in_word(meta.lease); id != 0) return look_at_lease(group, id);
+    if (meta.lease == 0 || !group.owns(key)) return {};
+    const auto life = group.read<KeyLifeRecord>(key);
+    if (!life) return life.error();
+    if (life->stored() && life->deadline_ms <= group.head.lease_elapsed)
+      found.removal.require(key, meta.mod_revision).remove(key);
+    return {};
+  }
+
+  EngineResult<void> look_at_key(const KeyUse& use) {
+    if (use.lease != 0)
+      if (auto done = look_at_lease(group, use.lease); !done) return done;
+    const auto meta = group.meta_of(use.key);
+    if (!meta) return meta.error();
+    return *meta ? look_at_item(use.key, **meta) : EngineResult<void>();
+  }
+
+  /// Only keys that have not expired count towards the limit.
+  EngineResult<void> look_at_range(const KeyRange& range, std::uint32_t limit) {
+    Cursor cursor(group.database, group.prefix(Space::kCurrent), group.moment, false,
+                  Cursor::Begin::kNowhere);
+    cursor.leave_values_in_files();
+    cursor.stop_at(range.end);
+    const std::size_t before = found.removal.operations().size();
+    std::size_t seen = 0;
+    for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+      if (has_enough() || seen++ >= limit + found.removal.operations().size() - before) break;
+      const std::optional<ItemMeta> meta = parse_stored_item(cursor.value());
+      if (!meta) return group.database.corrupt();
+      if (auto done = look_at_item(cursor.key(), *meta); !done) return done;
+    }
+    return cursor.status();
+  }
+};
+
 }  // namespace
 
 Timers::Shown LeaseReader::timers(raft::GroupId group) const {
@@ -147,6 +217,52 @@ void LeaseReader::hide_overdue(raft::GroupId group, std::uint64_t now_ms) const 
   if (known == nullptr) return;
   known->timers.set_pace(now_ms, groups_.clock_ms());
   known->timers.leave_backlog(now_ms);
+}
+
+bool LeaseReader::hides_expired() const {
+  return groups_.hides_expired();
+}
+
+boost::system::result<Overdue> LeaseReader::overdue(
+    raft::GroupId group, const Command& command,
+    const std::function<bool(std::string_view)>& is_here) const {
+  const auto frozen = freeze_group(database_, groups_, group);
+  if (!frozen) return frozen.error();
+  OverdueWalk walk{groups_, *frozen};
+  EngineResult<void> done;
+  for_each_key_use(command, [&](const KeyUse& use) {
+    if (!done || walk.has_enough()) return;
+    if (use.range != nullptr)
+      done = walk.look_at_range(*use.range, use.limit);
+    else if (is_here(use.key))
+      done = walk.look_at_key(use);
+  });
+  if (!done) return done.error();
+  return std::move(walk.found);
+}
+
+boost::system::result<void> LeaseReader::search(raft::GroupId group, TimerSearch& so_far) const {
+  constexpr std::size_t kTimersInStep = 1000;
+  const auto frozen = freeze_group(database_, groups_, group);
+  if (!frozen) return frozen.error();
+  Cursor cursor(database_, frozen->prefix(Space::kTimer), frozen->moment, false,
+                Cursor::Begin::kNowhere);
+  cursor.seek(std::max(numbered_key(so_far.at_ms), so_far.from));
+  for (std::size_t seen = 0; cursor.valid(); cursor.next()) {
+    const std::optional<Timer> timer = parse_timer_key(cursor.key());
+    if (!timer) return database_.corrupt();
+    so_far = {timer->at_ms, std::string(cursor.key()), timer->space != Space::kKeyLife};
+    if (so_far.done || ++seen > kTimersInStep) return {};
+    const auto life = frozen->read<KeyLifeRecord>(timer->key);
+    if (!life) return life.error();
+    const auto meta = frozen->meta_of(timer->key);
+    if (!meta) return meta.error();
+    so_far.done = *meta && (*meta)->mod_revision == life->mod_revision;
+    if (so_far.done) return {};
+  }
+  if (auto done = cursor.status(); !done) return done.error();
+  so_far = {.at_ms = UINT64_MAX, .done = true};
+  return {};
 }
 
 std::uint32_t LeaseReader::changes_of(raft::GroupId group, std::string_view lock) const {

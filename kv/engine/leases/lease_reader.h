@@ -4,6 +4,8 @@
 #include <boost/system/result.hpp>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <string>
 #include <string_view>
 
 #include "cairn/kv/item.h"
@@ -15,7 +17,22 @@ namespace cairn::kv {
 
 class Database;
 class Groups;
+struct Command;
 struct LeaseReport;
+
+/// What a command uses of the keys and leases that have expired, but are still stored.
+struct Overdue {
+  WriteBatch removal;  // of the first keys with a ttl; it fails if one of them has changed
+  bool has_lease = false;
+};
+
+/// The search for a group's first timer that will end something. A key that is deleted, or put
+/// without a ttl, leaves a timer behind that will not.
+struct TimerSearch {
+  std::uint64_t at_ms = 0;  // no earlier timer will end anything; UINT64_MAX: none will
+  std::string from{};       // where the search goes on
+  bool done = false;
+};
 
 class LeaseReader {
  public:
@@ -27,6 +44,14 @@ class LeaseReader {
   /// Lets reads count on from this lease time, and hide what has expired until all that is due now
   /// is removed. It changes no stored state.
   void hide_overdue(raft::GroupId group, std::uint64_t now_ms) const;
+  /// See Groups::hides_expired().
+  [[nodiscard]] bool hides_expired() const;
+  /// Looks at the ranges that the command uses, and at those of its keys that `is_here` accepts.
+  [[nodiscard]] boost::system::result<Overdue> overdue(
+      raft::GroupId group, const Command& command,
+      const std::function<bool(std::string_view)>& is_here) const;
+  /// Advances the search by a bounded step.
+  [[nodiscard]] boost::system::result<void> search(raft::GroupId group, TimerSearch& so_far) const;
   /// See Timers::changes_of().
   [[nodiscard]] std::uint32_t changes_of(raft::GroupId group, std::string_view lock) const;
 

@@ -312,11 +312,21 @@ bool Node::takes_requests() const {
   return kv::takes_requests(*parts_);
 }
 
+bool Node::has_left() const {
+  return parts_->membership.has_left();
+}
+
 Result<bool> Node::has_started() const {
   return kv::has_started(*parts_);
 }
 
 void Node::expire_overdue(Callback<void> done) {
+  Revision highest = 0;
+  if (parts_->storage.has_engine())
+    for (const auto& [group, replica] : parts_->replicas)
+      highest = std::max(highest, parts_->storage.engine().revision(group));
+  if (auto warning = parts_->driver.lease_time().date_warning(highest))
+    parts_->runtime.log(LogLine::Level::kWarning, std::move(*warning));
   parts_->lease_expiry.catch_up(parts_->runtime.now(), [done = std::move(done)] { done({}); });
 }
 
@@ -337,9 +347,7 @@ NodeStatus Node::status(Caller who) const {
 }
 
 ClusterMap Node::cluster_map() const {
-  ClusterMap map = report_map(*parts_);
-  map.orders_writes = true;
-  return map;
+  return report_map(*parts_);
 }
 
 std::uint64_t Node::date_ms() const {

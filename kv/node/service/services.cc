@@ -58,7 +58,9 @@ AccessControl::Submit Services::policy_submit() {
 
 WriteRouter::Detours Services::write_detours() {
   return {.across_partitions = std::bind_front(&Commits::submit, &commits),
-          .after_prerequisites = std::bind_front(&Prerequisites::submit_whole, &prerequisites)};
+          .after_prerequisites = std::bind_front(&Prerequisites::submit_whole, &prerequisites),
+          .has_overdue_keys = std::bind_front(&OverdueKeys::exist, &overdue_keys),
+          .clear_overdue_keys = std::bind_front(&OverdueKeys::clear, &overdue_keys)};
 }
 
 ClosedRevisions::Needs Services::closing_needs() {

@@ -22,6 +22,7 @@
 #include "kv/node/service/leases/lease_service.h"
 #include "kv/node/service/leases/lock_service.h"
 #include "kv/node/service/leases/lock_waiters.h"
+#include "kv/node/service/leases/overdue_keys.h"
 #include "kv/node/service/leases/prerequisites.h"
 #include "kv/node/service/read/all_partition_reads.h"
 #include "kv/node/service/read/queries.h"
@@ -86,6 +87,7 @@ struct Services : NodeParts {
   LeaseCalls lease_calls{life, runtime, membership, storage, reads, writes};
   LeaseBranches lease_branches{runtime, routes, lease_calls};
   LeaseExpiry lease_expiry{life, runtime, storage, replicas, driver, lease_branches, pacer};
+  OverdueKeys overdue_keys{runtime, routes, storage, writes, lease_calls};
   KeepAlives keep_alives{runtime, router, lease_calls};
   LeaseService leases{runtime, ticker, routes, lease_calls, keep_alives, lease_branches};
   LockWaiters lock_waiters{runtime, storage, reads, map_waits};
@@ -100,7 +102,7 @@ struct Services : NodeParts {
                   prerequisites, closed_revisions, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
   Transactions transactions{routes, reads, closed_revisions, write_router};
-  RangeService ranges{routes, reads, writes, answer_memory};
+  RangeService ranges{routes, reads, write_router, answer_memory};
   Resharder resharder{
       {runtime.self(), life, runtime, routes, replicas, storage, disk, requests, driver, writes,
        leases, runtime.seams().handover_chunk_bytes, round_trips,

@@ -1,5 +1,6 @@
 // Which writes keep a key's lifetime, and how time passes for a store that is used alone.
 #include <cerrno>
+#include <ranges>
 
 #include "cairn/kv/sim/cluster.h"
 #include "kv/engine/leases/lease_reader.h"
@@ -35,7 +36,7 @@ TEST(Lifetimes, KeysThatAreRewrittenAllTheTime_EndWithTheirTtlOrLease) {
     WriteBatch all;
     for (const TxnOp& put : several.then) all.put(put.key, "1");
     for (const char* key : {"update", "put", "add", "function"}) all.put(key, "1");
-    kv.write(all, {.lease = lease, .ttl = leased ? 0s : 5s}).value();
+    kv.write(all, {.lease = lease, .ttl = leased ? Ttl() : 5s}).value();
     for (const auto end = kv.now() + 4s; kv.now() < end; cluster.run_for(100ms)) {
       kv.update("update", appended).value();
       kv.put("put", "2", {.keep_ttl = true}).value();
@@ -67,7 +68,7 @@ TEST(Lifetimes, BelowLevel11_OnlyAPutThatKeepsADeadlineFails) {
   EXPECT_EQ(code_of(kv.update("timed", appended)), Errc::kUpgradePending);
   EXPECT_EQ(code_of(kv.put("timed", "2", {.keep_ttl = true})), Errc::kUpgradePending);
   EXPECT_TRUE(kv.update("permanent", appended) && kv.update("leased", appended));
-  EXPECT_TRUE(kv.txn({.then = {TxnOp::add("timed", 1)}}));
+  EXPECT_TRUE(kv.txn({.then = {TxnOp::add("timed", 1)}}).has_value());
   EXPECT_EQ(kv.get("leased").value().value().lease, lease);
   EXPECT_GT(kv.get("timed").value().value().ttl, 59min);
 }
@@ -172,6 +173,99 @@ TEST(ClosedTime, WhatAFullDiskKeepsFromBeingRemoved_IsHidden) {
   EXPECT_EQ(story.finish(story.world.scan(1, {.count_only = true, .read = eventual}))->count, 1U);
   const raft::GroupId group = story.world.node(1).ring("brief").partition + 1;
   EXPECT_LT(story.world.node(1).engine()->leases().timers(group).now_ms, 60'000U) << "no tick ran";
+}
+
+/// Its open has given up waiting for the expiry of "k/brief", "k/leased" and their lease.
+class BacklogStory : public LoneStory {
+ public:
+  explicit BacklogStory(std::uint32_t partitions) : LoneStory(false, partitions) {
+    open_at(kToday);
+    lease = ask(1, LeaseRequest{.action = LeaseRequest::Action::kGrant, .ttl = 10min}).value().id;
+    finish(world.put(1, "k/brief", "5", {.ttl = 10min})).value();
+    finish(world.put(1, "k/leased", "5", {.lease = lease})).value();
+    put_for("k/long", 60min);
+    start_at(kToday + 20min);
+    for (raft::GroupId group = 1; group <= partitions; ++group)
+      world.node(1).engine()->leases().hide_overdue(group, milliseconds(19min).count());
+  }
+  LeaseId lease = 0;
+};
+
+TEST(ClosedTime, WhatReadsHide_IsAbsentForEveryWrite) {
+  for (const std::uint32_t partitions : {1U, 4U}) {
+    for (const std::string key : {"k/brief", "k/leased"}) {
+      SCOPED_TRACE(key + " with partitions: " + std::to_string(partitions));
+      {
+        BacklogStory story(partitions);
+        const Txn count{.then = {TxnOp::add(key, 1), TxnOp::put("other", "v")}};
+        EXPECT_EQ(story.ask(1, count).value().results.at(0).number, 1);
+        story.world.run_for(2s);
+        EXPECT_EQ(story.get(1, key), "1");
+      }
+      {
+        BacklogStory story(partitions);
+        const auto put = story.world.put(1, key, "v", {.ttl = 1h, .keep_ttl = true});
+        EXPECT_TRUE(story.finish(put).value().created);
+        EXPECT_EQ(story.minutes_of(key), 60);
+      }
+      {
+        BacklogStory story(partitions);
+        EXPECT_EQ(code_of(story.finish(story.world.put(1, key, "v", {.if_absent = true}))),
+                  std::nullopt);
+      }
+      BacklogStory story(partitions);
+      const Compare none{.key = key, .scope = Compare::Scope::kPrefix};
+      EXPECT_TRUE(story.ask(1, Txn{{none}, {TxnOp::put("other", "v")}}).value().succeeded);
+      EXPECT_EQ(story.minutes_of("k/long"), 40);
+    }
+    BacklogStory story(partitions);
+    EXPECT_EQ(code_of(story.finish(story.world.put(1, "new", "v", {.lease = story.lease}))),
+              Errc::kLeaseNotFound);
+  }
+  BacklogStory story(1);
+  const RangeTxn remove{.then = {{.kind = RangeOp::Kind::kRemove, .keys = {"k/", "k0"}}}};
+  EXPECT_EQ(story.ask(1, remove).value().results.at(0).count, 1U);
+}
+
+TEST(ClosedTime, AfterADateThatWasAhead_EachOpenWarns_UntilThatDate) {
+  const auto warnings = [](LoneStory& story) {
+    const std::string log = story.world.recent_log();
+    return std::ranges::distance(std::views::split(log, std::string_view("ahead of the clock"))) -
+           1;
+  };
+  LoneStory story;
+  story.open_at(LoneStory::kToday);
+  story.open_at(LoneStory::kToday + 5h);
+  story.put_for("k", 60min);
+  EXPECT_EQ(warnings(story), 0);
+  story.open_at(LoneStory::kToday + 1h);
+  EXPECT_EQ(warnings(story), 1);
+  story.open_at(LoneStory::kToday + 5h + 10min);
+  EXPECT_EQ(warnings(story), 1);
+}
+
+TEST(Ticks, AreRareForAFarTtl_AndNoneForOneThatWasDeletedOrDropped) {
+  LeaseStory story(1);
+  ASSERT_TRUE(story.begin());
+  const auto entries_in = [&](Time time) {
+    story.world.run_for(2s);
+    const raft::Index before = story.world.node(1).engine()->view()->applied(1);
+    story.world.run_for(time);
+    return story.world.node(1).engine()->view()->applied(1) - before;
+  };
+  WriteBatch puts, removes;
+  for (int i = 0; i < 2500; ++i) {
+    puts.put(std::to_string(i), "v");
+    removes.remove(std::to_string(i));
+  }
+  ASSERT_TRUE(story.finish(story.world.write(1, puts, {.ttl = 10min})));
+  ASSERT_TRUE(story.finish(story.world.write(1, removes)));
+  ASSERT_FALSE(story.put_with(1, "k", {.ttl = 10min}) || story.put_with(1, "k", {}));
+  EXPECT_EQ(entries_in(70s), 0U);
+  ASSERT_FALSE(story.put_with(1, "far", {.ttl = 720h}));
+  EXPECT_EQ(entries_in(70s), 1U);
+  ASSERT_FALSE(story.put_with(1, "k", {.ttl = 1min}));
+  EXPECT_GE(entries_in(7s), 9U) << "a failover would lose the time since the last entry";
 }
 
 TEST(ClosedTime, TheFirstOpenThatCounts_AddsNothing) {

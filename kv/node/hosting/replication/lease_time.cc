@@ -64,4 +64,16 @@ std::uint64_t LeaseTime::after_restart_ms(raft::GroupId group, const Engine& eng
   return applied_ms + lease_ms_in(std::chrono::milliseconds(date_ms - from_ms));
 }
 
+std::optional<std::string> LeaseTime::date_warning(Revision highest) const {
+  const std::uint64_t from_ms = std::max(date_ms_of(highest), counted_since_ms_.value_or(0));
+  const std::uint64_t date_ms = runtime_.date_ms();
+  if (!counts_closed_time(runtime_.options()) || highest == 0 ||
+      from_ms <= date_ms + kDateBehindMsMax)
+    return std::nullopt;
+  return "this store was once used under a date that is " +
+         std::to_string((from_ms - date_ms) / 60'000) +
+         " minutes ahead of the clock. Until the clock reaches that date, keys, leases and locks "
+         "expire only while the store is open. If the clock is right, copy the keys to a new store";
+}
+
 }  // namespace cairn::kv

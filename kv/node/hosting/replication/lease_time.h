@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 
 #include "kv/engine/engine.h"
 #include "kv/engine/leases/lease_reader.h"
@@ -31,6 +32,8 @@ class LeaseTime {
   [[nodiscard]] std::uint64_t now_ms(const Replica& leader, const Engine& engine);
   /// Returns the lease time at which the group would go on if the node were restarted now.
   [[nodiscard]] std::uint64_t after_restart_ms(raft::GroupId group, const Engine& engine) const;
+  /// Returns a warning if closed time does not count, because the store has seen a later date.
+  [[nodiscard]] std::optional<std::string> date_warning(Revision highest) const;
 
  private:
   struct Start {

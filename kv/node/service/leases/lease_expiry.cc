@@ -11,12 +11,14 @@
 namespace cairn::kv {
 namespace {
 
-/// The lease clock is checkpointed to the log at least this often, because time since the last
-/// entry is lost when the leader fails.
-constexpr std::uint64_t kCheckpointMs = 600;
-/// A store that counts its closed time loses none. It needs checkpoints only for its backups.
-constexpr std::uint64_t kRareCheckpointMs = 60'000;
-/// Opening waits no longer for expiry. Reads hide what is left, but writes still find it.
+/// The lease clock is checkpointed to the log, because time since the last entry is lost when the
+/// leader fails. Checkpoints are a share of the time to the next expiry apart, within these bounds.
+/// A store that counts its closed time loses none, and needs the rare ones only for its backups.
+constexpr std::uint64_t kCheckpointMs = 600, kRareCheckpointMs = 60'000;
+/// Expiry may be late by a thousandth of the ttl, half of which the slow lease clock takes.
+constexpr std::uint64_t kCheckpointsPerTtl = 2000;
+/// Opening waits no longer for expiry. Reads hide what is left, and OverdueKeys clears it for
+/// writes.
 constexpr Micros kCatchUpMax = std::chrono::seconds{1};
 constexpr Micros kTickTimeout = std::chrono::seconds{5};
 /// The minimum time between two batches of expiry entries, so every second tick() is skipped. With
@@ -77,11 +79,41 @@ void LeaseExpiry::catch_up(Micros began, std::function<void()> done) {
 
 /// Says whether a restart would go on at a wrong lease time. Reads also count on from the last
 /// entry that this process has applied, so each start needs one.
-bool LeaseExpiry::needs_checkpoint(raft::GroupId group, std::uint64_t now_ms) const {
+bool LeaseExpiry::needs_checkpoint(const Replica& leader, std::uint64_t now_ms) {
+  const raft::GroupId group = leader.group();
   const std::uint64_t then_ms = driver_.lease_time().after_restart_ms(group, storage_.engine());
-  if (std::max(now_ms, then_ms) - std::min(now_ms, then_ms) >= kCheckpointMs) return true;
   const std::uint64_t applied_ms = storage_.engine().leases().timers(group).now_ms;
-  return now_ms >= applied_ms + (rounds_.contains(group) ? kRareCheckpointMs : kCheckpointMs);
+  // A busy group needs no search, and an idle one has its result before a checkpoint is due.
+  if (std::max(now_ms, then_ms) < applied_ms + kCheckpointMs / 2) return false;
+  const std::uint64_t next_ms = next_expiry_ms(leader, now_ms);
+  if (next_ms == UINT64_MAX) return false;
+  const std::uint64_t apart_ms = std::clamp(
+      (next_ms - std::min(next_ms, now_ms)) / kCheckpointsPerTtl, kCheckpointMs, kRareCheckpointMs);
+  return then_ms >= now_ms + kCheckpointMs || now_ms >= then_ms + apart_ms ||
+         now_ms >= applied_ms + (rounds_.contains(group) ? kRareCheckpointMs : kCheckpointMs);
+}
+
+std::uint64_t LeaseExpiry::next_expiry_ms(const Replica& leader, std::uint64_t now_ms) {
+  const raft::GroupId group = leader.group();
+  Search& search = searches_[group];
+  const bool is_outdated =
+      search.applied != leader.applied() || (search.so_far.done && search.so_far.at_ms <= now_ms);
+  if (search.runs) return is_outdated ? 0 : search.so_far.at_ms;
+  if (is_outdated)
+    search = {leader.applied(), {storage_.engine().leases().timers(group).earliest_ms}};
+  if (search.so_far.done) return search.so_far.at_ms;
+  search.runs = true;
+  const auto step = std::make_shared<TimerSearch>(search.so_far);
+  runtime_.run(
+      Worker::kRead,
+      [step, group, engine = storage_.shared_engine()] {
+        // After an error the time that was reached stands, which is never too late.
+        if (!engine->leases().search(group, *step)) step->done = true;
+      },
+      [&search, step] {
+        search = {search.applied, std::move(*step)};
+      });
+  return search.so_far.at_ms;
 }
 
 void LeaseExpiry::look_at(Replica& leader) {
@@ -95,7 +127,7 @@ void LeaseExpiry::look_at(Replica& leader) {
   const bool due = timers.count != 0 && timers.earliest_ms <= now_ms;
   const std::uint64_t lag_ms = due && timers.earliest_ms != 0 ? now_ms - timers.earliest_ms : 0;
   lag_ms_ = std::max(lag_ms_, lag_ms);
-  if (!due && !lags && !needs_checkpoint(group, now_ms)) return;
+  if (!due && !lags && !needs_checkpoint(leader, now_ms)) return;
   Round& round = rounds_[group];
   const bool backlog = due && timers.earliest_ms <= timers.now_ms;
   const bool is_overdue =
@@ -131,6 +163,7 @@ void LeaseExpiry::look_at(Replica& leader) {
 void LeaseExpiry::tick_ended(raft::GroupId group, bool applied) {
   Round& round = rounds_[group];
   tick_failed_ = !applied;
+  if (applied) ++searches_[group].applied;  // A tick brings no expiry nearer.
   if (--round.under_way > 0) return;
   Replica* const still = applied && life_.works() ? replicas_.find(group) : nullptr;
   if (still == nullptr) return round.writers.reset();

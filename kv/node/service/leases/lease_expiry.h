@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 
+#include "kv/engine/leases/lease_reader.h"
 #include "kv/node/hosting/disk/node_storage.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/replication/raft_driver.h"
@@ -52,7 +53,16 @@ class LeaseExpiry {
     std::shared_ptr<WriteAllowance> writers;  // throttles writers while expiry falls behind
   };
 
-  [[nodiscard]] bool needs_checkpoint(raft::GroupId group, std::uint64_t now_ms) const;
+  /// What is known of a group's next expiry. It holds while no entry after `applied` is applied.
+  struct Search {
+    raft::Index applied = 0;
+    TimerSearch so_far{};
+    bool runs = false;  // a step is under way on another thread
+  };
+
+  [[nodiscard]] bool needs_checkpoint(const Replica& leader, std::uint64_t now_ms);
+  /// Returns a time before which nothing expires, and goes on looking for a later one.
+  [[nodiscard]] std::uint64_t next_expiry_ms(const Replica& leader, std::uint64_t now_ms);
   void look_at(Replica& leader);
   void tick_ended(raft::GroupId group, bool applied);
 
@@ -65,6 +75,7 @@ class LeaseExpiry {
   WritePacer& pacer_;
 
   std::map<raft::GroupId, Round> rounds_;
+  std::map<raft::GroupId, Search> searches_;  // never erased, since a step refers to its own
   bool busy_ = false;
   bool tick_failed_ = false;
   std::uint64_t ticks_ = 0;

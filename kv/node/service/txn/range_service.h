@@ -10,13 +10,13 @@
 #include "kv/node/replica/read/reads.h"
 #include "kv/node/replica/routing/routes.h"
 #include "kv/node/service/write/answer_memory.h"
-#include "kv/node/service/write/writes.h"
+#include "kv/node/service/write/write_router.h"
 
 namespace cairn::kv {
 
 class RangeService {
  public:
-  RangeService(const Routes& routes, Reads& reads, Writes& writes, AnswerMemory& memory)
+  RangeService(const Routes& routes, Reads& reads, WriteRouter& writes, AnswerMemory& memory)
       : routes_(routes), reads_(reads), writes_(writes), memory_(memory) {}
 
   void answer(RangeRead&& asked, Micros deadline, Callback<RangePage> done);
@@ -37,7 +37,7 @@ class RangeService {
 
   const Routes& routes_;
   Reads& reads_;
-  Writes& writes_;
+  WriteRouter& writes_;
   AnswerMemory& memory_;
   /// Caches how many keys remained after recent pages of paginated scans. A later page counts only
   /// the keys passed since then, perhaps at other nodes, so a whole scan takes linear time.
