@@ -34,7 +34,7 @@ class UnsyncedPuts : public testing::Test {
 TEST(UnsyncedPut, ThatTheDiskHoldsUp_DelaysNoGetOfAnotherThread) {
   const auto disk = std::make_shared<HangingDisk>();
   std::optional<Store> store;
-  std::vector<std::future<Result<std::optional<Item>>>> gets;
+  std::vector<std::future<decltype(store->get(""))>> gets;
   int delayed = 0;
   static thread_local bool holds_writes = false;
   disk->before_write = [&](const std::string& /*path*/, std::uint64_t, std::uint64_t) {
