@@ -182,7 +182,41 @@ std::optional<Error> set_zones(ClusterRecord& record, const std::vector<MemberZo
   return std::nullopt;
 }
 
+/// Counts the votes that running nodes lose in the groups in which one of `down` votes afterwards.
+std::size_t votes_given_away(const ClusterRecord& now, const ClusterRecord& next,
+                             const std::vector<NodeNumber>& down) {
+  const auto is_down = [&](raft::NodeId voter) {
+    return std::ranges::contains(down, node_of(voter));
+  };
+  std::size_t lost = 0;
+  for (raft::GroupId group = 0; group < now.groups.size(); ++group) {
+    if (std::ranges::none_of(next.groups[group].voters, is_down)) continue;
+    lost += std::ranges::count_if(now.groups[group].voters, [&](raft::NodeId voter) {
+      return !is_down(voter) && !next.wants(group, voter) &&
+             next.node(node_of(voter))->state != State::kLeaving;
+    });
+  }
+  return lost;
+}
+
 }  // namespace
+
+Result<ClusterRecord> with_change_around(const std::vector<NodeNumber>& down, ClusterRecord now,
+                                         const MemberChange& change,
+                                         const std::vector<NodeNumber>& awaited) {
+  Result<ClusterRecord> next = with_change(now, change, awaited);
+  for (const NodeNumber id : down) {
+    const std::size_t lost = next ? votes_given_away(now, *next, down) : 0;
+    if (lost == 0) break;
+    ClusterRecord without = now;
+    without.spreads = find(without, id)->vacated = true;
+    Result<ClusterRecord> tried = with_change(without, change, awaited);
+    if (!tried || votes_given_away(now, *tried, down) >= lost) continue;
+    now = std::move(without);
+    next = std::move(tried);
+  }
+  return next;
+}
 
 Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& change,
                                   const std::vector<NodeNumber>& awaited) {
@@ -210,7 +244,9 @@ Result<ClusterRecord> with_change(const ClusterRecord& now, const MemberChange& 
   const bool voters = std::any_of(next.nodes.begin(), next.nodes.end(), [](const ClusterNode& n) {
     return n.state != State::kLeaving && !n.learner;
   });
-  if (!voters) return Error(Errc::kQuorumLost, "no node with a vote would be left");
+  if (!voters)
+    return Error(Errc::kQuorumLost,
+                 "no node with a vote would be left: replace the last one instead of removing it");
   if (next.nodes.size() > kNodesMax)
     return Error(Errc::kBadRequest, "a cluster has at most 256 nodes");
   place_groups(next);

@@ -19,6 +19,12 @@ namespace cairn::kv {
 [[nodiscard]] Result<ClusterRecord> with_change(const ClusterRecord& now,
                                                 const MemberChange& change,
                                                 const std::vector<NodeNumber>& awaited = {});
+/// Like with_change(). But if a running node would lose a vote that one of `down` has afterwards,
+/// that one is vacated, as if it had stayed down. It gets its share back when it has returned.
+[[nodiscard]] Result<ClusterRecord> with_change_around(const std::vector<NodeNumber>& down,
+                                                       ClusterRecord now,
+                                                       const MemberChange& change,
+                                                       const std::vector<NodeNumber>& awaited = {});
 /// The learner gets votes: kUnknownNode, kUnchanged, kChangeUnderWay.
 [[nodiscard]] Result<ClusterRecord> with_promoted(const ClusterRecord& now, NodeNumber node);
 /// The node comes back with an empty directory of this incarnation, as a new member in the old

@@ -45,6 +45,16 @@ std::vector<NodeNumber> awaited_nodes(const ClusterRecord& record, const LeaderG
   return awaited;
 }
 
+/// Returns the members that have joined once, and are not connected now.
+std::vector<NodeNumber> down_members(const ClusterRecord& record, const PeerLinks& links) {
+  std::vector<NodeNumber> down;
+  for (const ClusterNode& node : record.nodes)
+    if (node.incarnation != 0 && node.state != ClusterNode::State::kLeaving &&
+        !links.reaches(node.id))
+      down.push_back(node.id);
+  return down;
+}
+
 /// Says whether a sole founder that has this list may have added the node by itself.
 bool was_added_from(const std::vector<Member>& listed, const ClusterRecord& record,
                     const NewMember& added) {
@@ -115,7 +125,7 @@ void AdminService::decide(const MemberChange& asked, Micros /*deadline*/,
   for (ClusterNode& node : now.nodes)
     if (node.id == runtime_.self() && node.peer.empty() && !change.add.empty())
       node.peer = runtime_.options().peer;
-  const auto next = with_change(now, change, awaited);
+  const auto next = with_change_around(down_members(now, links_), now, change, awaited);
   if (!next) {
     Error refusal = next.error();
     if (refusal.code == Errc::kChangeUnderWay && !awaited.empty())
@@ -189,6 +199,11 @@ std::vector<std::string> AdminService::warnings_of(const ClusterRecord& next) co
                          " is down, and is to take replicas: the change waits until it is started, "
                          "removed or replaced");
   }
+  for (const NodeNumber node : down_members(next, links_))
+    if (!shipped.contains(node) && next.groups != records_.applied().groups)
+      warnings.push_back("node " + std::to_string(node) +
+                         " is down, and stays a member: if it is lost for good, drop it with kvctl "
+                         "member replace or kvctl member remove");
   for (const ClusterNode& node : next.nodes)
     if (node.state != ClusterNode::State::kLeaving) zones.push_back(node.zone);
   for (const auto& warning :

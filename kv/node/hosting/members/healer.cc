@@ -77,7 +77,8 @@ void Healer::watch() {
     Seen& seen = seen_.try_emplace(node.id, Seen{.since = now}).first->second;
     const bool up = is_up(node);
     if (was_away) seen.since = std::min(seen.since + unwatched, now);
-    if (!up && (seen.up || was_away)) seen.failed_at = now;
+    seen.is_new = seen.is_new && node.state == ClusterNode::State::kJoining;
+    if (!up && !seen.is_new && (seen.up || was_away)) seen.failed_at = now;
     if (std::exchange(seen.up, up) == up) continue;
     seen.since = now;
   }

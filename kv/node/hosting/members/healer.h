@@ -51,6 +51,7 @@ class Healer {
     std::optional<Micros> failed_at{};
     /// When a move to this node was last stuck; reset once no group is moving.
     std::optional<Micros> stuck_at{};
+    bool is_new = true;  // It has not finished joining, for which it connects more than once.
   };
 
   void watch_moves();

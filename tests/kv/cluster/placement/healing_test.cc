@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "kv/cluster/placement/cluster_change.h"
@@ -300,6 +301,32 @@ TEST(EvenPlacement, IdleGroups_FollowTheServingOnes) {
   for (const WantedGroup& group : gathered.groups)
     EXPECT_TRUE(group.voters.size() == 5 ||
                 std::ranges::is_permutation(group.voters, merged.groups[1].voters));
+}
+
+TEST(ChangeBesideADeadNode, TakesNoVoteFromARunningNode_AndTheShareComesBack) {
+  const MemberChange changes[] = {{.add = {{4, "db:4"}}}, {.replicas = 2}, {.replicas = 1}};
+  for (const MemberChange& change : changes) {
+    Watched cluster(3, 8);
+    const ClusterRecord next = with_change_around({3}, cluster.record, change).value();
+    EXPECT_EQ(decode_cluster_record(encode_cluster_record(next)).value(), next);
+    for (raft::GroupId group = 1; group < next.groups.size(); ++group)
+      EXPECT_FALSE(next.wants(group, next.node(3)->member())) << group;
+    cluster.record = with_settled(next);
+    cluster.up(3, 10min);
+    cluster.up(4, 1h);
+    ASSERT_TRUE(cluster.step());
+    EXPECT_TRUE(std::ranges::any_of(cluster.record.groups | std::views::drop(1), [&](auto& group) {
+      return std::ranges::contains(group.voters, next.node(3)->member());
+    }));
+  }
+}
+
+TEST(ChangeBesideADeadNode, IsTheUsualOne_IfThatCostsNoVote_OrAZoneNeedsTheDeadNode) {
+  const MemberChange add{.add = {{4, "db:4"}}, .zones = {{4, "a"}}};
+  const ClusterRecord zoned = Watched(3, 8, "abc").record;
+  EXPECT_EQ(with_change_around({3}, zoned, add).value(), with_change(zoned, add).value());
+  const ClusterRecord five = Watched(5, 8).record;
+  EXPECT_EQ(with_change_around({3}, five, {.replicas = 5}).value(), with_replicas(five, 5).value());
 }
 
 }  // namespace
