@@ -11,7 +11,8 @@ cairn_shared_program(store_tests
   kv_held_calls_test kv_test_cluster_test kv_key_value_async_test kv_limits_embedded_test
   kv_backup_schedule_test)
 cairn_shared_program(client_tests
-  kv_client_test kv_breaker_test kv_door_test kv_key_value_test kv_saga_test)
+  kv_client_test kv_breaker_test kv_door_test kv_key_value_test kv_key_value_members_test
+  kv_saga_test)
 cairn_shared_program(http_tests http_test http_threads_test)
 
 cairn_shared_program(net_tests SECOND_TIER net_peer_set_test net_asio_test net_tls_test)

@@ -26,7 +26,8 @@ std::size_t payload_bytes(const kv::EventBatch& batch) {
 
 }  // namespace
 
-bool is_passing(kv::Errc error) noexcept {
+bool is_passing(const kv::Error& error) noexcept {
+  if (error.reason == kv::ErrorReason::kRemoved) return false;
   return error == kv::Errc::kNoLeader || error == kv::Errc::kTimeout ||
          error == kv::Errc::kOverloaded;
 }
@@ -127,7 +128,7 @@ std::string EventStream::tell_error(const kv::Error& error) {
     append_comment(out, kv::name(error.code));
   const auto now = std::chrono::steady_clock::now();
   if (!failing_since_) failing_since_ = now;
-  pause_ = is_passing(error.code) && now - *failing_since_ < kOutageMax;
+  pause_ = is_passing(error) && now - *failing_since_ < kOutageMax;
   ended_ = !pause_;
   return out;
 }

@@ -17,7 +17,7 @@
 namespace cairn::http {
 
 /// Says whether asking the store again soon may end this error.
-[[nodiscard]] bool is_passing(kv::Errc error) noexcept;
+[[nodiscard]] bool is_passing(const kv::Error& error) noexcept;
 
 /// An EventSource gives up for good at any status but 200. So this turns a 429 or a 503 into a
 /// stream that names the refusal in a comment and ends, after which the client connects again.

@@ -47,7 +47,7 @@ void ItemWait::on_events(const kv::Result<kv::EventBatch>& batch) {
           std::max(terms_.read.min_revision, batch->events.back().item.mod_revision);
     return read();
   }
-  if (!is_passing(batch.error().code) && batch.error().code != kv::Errc::kCompacted)
+  if (!is_passing(batch.error()) && batch.error().code != kv::Errc::kCompacted)
     return done_(batch.error());
   backend_.loop().call_after(kItemWaitPause, [self = shared_from_this()] {
     if (self->terms_.stop.stop_requested()) return self->done_(kv::Error(kv::Errc::kCancelled));

@@ -1,14 +1,17 @@
 #include "cairn/kv/client.h"
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <utility>
+#include <variant>
 
 #include "cairn/kv/driver.h"
 #include "kv/client/core.h"
 #include "kv/client/environment.h"
 #include "kv/client/requests.h"
 #include "kv/command/codec/builders.h"
+#include "kv/command/requests/health.h"
 #include "kv/command/types/stopped.h"
 #include "kv/key_value/retry_turns.h"
 #include "kv/store/host/lack_of_resources.h"
@@ -32,6 +35,21 @@ Error wrong(std::string field, const char* range) {
 Result<void> validate_token(const Secret& token) {
   if (token.reveal().size() > door::kTokenBytesMax) return wrong("token", "at most 1024 bytes");
   return {};
+}
+
+/// Wraps `done` so that no view of the cluster hides a change of members that the client has made:
+/// the next call may reach a node that has not heard of it. A removed node hears of none any more.
+Callback<Reply> tracking_changes(std::shared_ptr<std::uint64_t> newest, Callback<Reply> done) {
+  return [newest = std::move(newest), done = std::move(done)](Result<Reply> reply) {
+    if (const auto* plan = reply ? std::get_if<MemberPlan>(&*reply) : nullptr)
+      *newest = std::max(*newest, plan->change);
+    if (auto* view = reply ? std::get_if<ClusterView>(&*reply) : nullptr) {
+      if (health::is_of_removed_node(*view))
+        return done(removed_for_good().because(ErrorReason::kNone));
+      view->change_under_way = view->change_under_way || view->epoch < *newest;
+    }
+    done(std::move(reply));
+  };
 }
 
 }  // namespace
@@ -108,6 +126,7 @@ struct Client::Impl final : Driver {
       : core(other.core),
         stop_tasks(other.stop_tasks),
         turns(other.turns),
+        newest_change(other.newest_change),
         trace(parent),
         cancellation(std::move(token)) {}
 
@@ -166,6 +185,9 @@ struct Client::Impl final : Driver {
     submit(client::scan_call(std::move(options)), done);
   }
   void request(Request&& request, Callback<Reply>&& done) override {
+    if (std::holds_alternative<MemberChange>(request) ||
+        std::holds_alternative<ClusterRequest>(request))
+      done = tracking_changes(newest_change, std::move(done));
     submit(client::request_call(std::move(request)), done);
   }
 
@@ -215,6 +237,8 @@ struct Client::Impl final : Driver {
   const std::shared_ptr<client::Core> core;
   const std::shared_ptr<StopTasks> stop_tasks = std::make_shared<StopTasks>();
   const std::shared_ptr<RetryTurns> turns = std::make_shared<RetryTurns>();
+  /// The highest MemberPlan::change so far. Only the client's thread uses it.
+  const std::shared_ptr<std::uint64_t> newest_change = std::make_shared<std::uint64_t>();
   const TraceParent trace{};
   const std::stop_token cancellation{};
   bool stopped_in_callback = false;  // the client's thread only

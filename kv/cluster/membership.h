@@ -33,6 +33,8 @@ class Membership {
   [[nodiscard]] raft::NodeId member() const { return member_; }
   [[nodiscard]] raft::NodeId active_member() const { return removed_ ? raft::kNobody : member_; }
   [[nodiscard]] bool removed() const { return removed_; }
+  /// Says whether the node's id is gone too. A node whose directory was only replaced rejoins.
+  [[nodiscard]] bool has_left() const { return removed_ && record_.node(self_) == nullptr; }
   /// Says whether the cluster record assigns a replica of the group to this node.
   [[nodiscard]] bool wants(raft::GroupId group) const { return record_.wants(group, member_); }
 

@@ -8,21 +8,23 @@
 
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/stoppable_calls.h"
+#include "kv/command/requests/health.h"
+#include "kv/command/types/stopped.h"
 #include "kv/command/util/count_text.h"
 #include "kv/key_value/waiting.h"
 
 namespace cairn::kv {
 namespace {
 
-bool is_reachable(const NodeView& node) {
-  return node.state == "self" || node.state == "up";
+bool is_reachable(const ClusterView& cluster, std::uint64_t id) {
+  const auto node = std::ranges::find(cluster.nodes, id, &NodeView::id);
+  return node != cluster.nodes.end() && (node->state == "self" || node->state == "up");
 }
 
 std::uint32_t working_replicas(const ClusterView& cluster, const PartitionView& partition) {
   const auto works = [&cluster](const ReplicaView& replica) {
-    const auto node = std::ranges::find(cluster.nodes, replica.node, &NodeView::id);
     return replica.role == "voter" && (replica.state == "leader" || replica.state == "follower") &&
-           node != cluster.nodes.end() && is_reachable(*node);
+           is_reachable(cluster, replica.node);
   };
   return static_cast<std::uint32_t>(std::ranges::count_if(partition.replicas, works));
 }
@@ -35,7 +37,8 @@ std::string missing_replicas(const ClusterView& cluster, std::uint32_t count) {
   for (const NodeView& node : cluster.nodes) {
     if (node.membership != "active" && node.membership != "joining") continue;
     ++members;
-    if (!is_reachable(node)) down += "; node " + std::to_string(node.id) + " is not connected";
+    if (!is_reachable(cluster, node.id))
+      down += "; node " + std::to_string(node.id) + " is not connected";
   }
   if (members < count)
     return "the cluster has " + count_text(members, "member") + ": add more with change_members()";
@@ -43,12 +46,23 @@ std::string missing_replicas(const ClusterView& cluster, std::uint32_t count) {
     return "the cluster keeps " + count_text(cluster.replicas, "replica") +
            " of each partition: raise MemberChange::replicas";
   if (cluster.change_under_way) return "a change of members is in progress" + down;
-  for (const PartitionView& partition : cluster.partitions)
-    if (const std::uint32_t has = working_replicas(cluster, partition);
-        has < count || partition.joint)
-      return "partition " + std::to_string(partition.id) + " has " +
-             count_text(has, "working replica") + down;
+  for (const PartitionView& partition : cluster.partitions) {
+    const std::string name = "partition " + std::to_string(partition.id);
+    const std::uint32_t has = working_replicas(cluster, partition);
+    if (has < count || partition.joint)
+      return name + " has " + count_text(has, "working replica") + down;
+    // The leader of an idle partition may not have noticed that it has lost its majority.
+    if (!is_reachable(cluster, partition.leader) ||
+        2 * has <= std::ranges::count(partition.replicas, "voter", &ReplicaView::role))
+      return name + " has no leader with a majority" + down;
+  }
   return {};
+}
+
+/// A removed node stays connected for some seconds, in which it still sees the partitions.
+bool is_out_of_touch(const ClusterView& cluster) {
+  return health::is_of_removed_node(cluster) &&
+         !std::ranges::contains(cluster.nodes, "up", &NodeView::state);
 }
 
 class ReplicaWait : public std::enable_shared_from_this<ReplicaWait> {
@@ -65,6 +79,7 @@ class ReplicaWait : public std::enable_shared_from_this<ReplicaWait> {
     if (stop_.stop_requested()) return done_(calls::cancelled());
     kv_.async_ask(ClusterRequest{}, [self = shared_from_this()](const Result<ClusterView>& view) {
       if (!view && !calls::is_transient(view.error())) return self->done_(view.error());
+      if (view && is_out_of_touch(*view)) return self->done_(removed_for_good());
       self->judge(view ? missing_replicas(*view, self->count_) : view.error().message());
     });
   }

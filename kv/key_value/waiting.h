@@ -84,7 +84,8 @@ template <class T>
 /// Says whether the error may clear by itself. kUpgradePending does not: it needs an operator.
 [[nodiscard]] inline bool is_transient(const Error& error) {
   return error.code == Errc::kOutcomeUnknown ||
-         (retryable(error.code) && error.code != Errc::kUpgradePending);
+         (retryable(error.code) && error.code != Errc::kUpgradePending &&
+          error.reason != ErrorReason::kRemoved);
 }
 
 /// Returns what is left until a deadline.

@@ -36,6 +36,7 @@ class ReadyWait : public std::enable_shared_from_this<ReadyWait> {
   void look() {
     if (stop_.stop_requested()) return done_(calls::cancelled());
     if (host_.stopped()) return done_(stopped_for_good("the store is stopping"));
+    if (host_.node().has_left()) return done_(removed_for_good());
     const std::vector<std::string> reasons = host_.node().not_ready_reasons();
     if (reasons.empty()) return done_({});
     const microseconds left = deadline_ - host_.loop().monotonic();

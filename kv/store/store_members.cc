@@ -56,7 +56,8 @@ Result<void> refuse_other_clusters(Store& store) {
       return Error(Errc::kForeign,
                    "node " + std::to_string(other->node) + " at " + other->address +
                        " belongs to another cluster: check that address; if it is right, keep the "
-                       "one directory that has your data, and give the other nodes empty ones");
+                       "one directory that has your data, and give the other nodes empty ones; "
+                       "until it joins or is removed, no other change of members is taken");
     if (std::ranges::all_of(store.options().cluster, has_answered) || store.now() >= deadline)
       return {};
     if (auto slept = store.sleep(kLookAgainAfter); !slept) return slept;

@@ -69,7 +69,7 @@ void Claim::on_end(wire::Code code) {
 void Claim::failed(const kv::Error& error, bool is_admitted) {
   using kv::Errc;
   const bool is_refused = !is_admitted && error.code == Errc::kOverloaded;
-  const bool may_pass = is_passing(error.code) || error.code == Errc::kOutcomeUnknown ||
+  const bool may_pass = is_passing(error) || error.code == Errc::kOutcomeUnknown ||
                         error.code == Errc::kCompacted ||
                         (call_->ended() && error.code == Errc::kFenced);
   if (!is_admitted && error.committed == kv::Committed::kNo) open_put_.clear();

@@ -56,7 +56,7 @@ class Observer final : public LastingCall, public std::enable_shared_from_this<O
     const bool is_admitted = call_->has_asked_store();
     call_->next_step().request(std::move(question), [this, self = shared_from_this(), then,
                                                      is_admitted](kv::Result<kv::Reply> reply) {
-      has_failed_ = !reply && is_passing(reply.error().code) &&
+      has_failed_ = !reply && is_passing(reply.error()) &&
                     (is_admitted || reply.error().code != kv::Errc::kOverloaded);
       if (!has_failed_ && call_->check(reply))
         (this->*then)(std::get<typename Question::Reply>(*reply));

@@ -90,7 +90,7 @@ std::size_t bytes_of(const std::vector<kv::Event>& events) {
 }
 
 bool lacks_quorum(const kv::Error& error) {
-  return error.code == kv::Errc::kNoLeader || error.code == kv::Errc::kTimeout;
+  return is_passing(error) && error.code != kv::Errc::kOverloaded;
 }
 
 void append_event_of(wire::EncodedList& out, wire::Format format, const kv::Event& event) {
@@ -375,7 +375,7 @@ class WatchStream final : public LastingCall, public std::enable_shared_from_thi
     const Time now = Clock::now();
     if (!watcher->failing_since || error.code == kv::Errc::kOverloaded || waits_for_quorum(error))
       watcher->failing_since = now;
-    if (is_passing(error.code) && now - *watcher->failing_since < kWatchOutageMax)
+    if (is_passing(error) && now - *watcher->failing_since < kWatchOutageMax)
       return resting_.push_back(watcher);
     const wire::Status status = call_->status_of(error);
     if (status.code == wire::Code::kUnavailable) return call_->finish(status);

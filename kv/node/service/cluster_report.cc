@@ -240,7 +240,7 @@ ClusterView report_cluster(const Services& parts) {
   view.cluster_id = cluster_text(id != 0 ? id : parts.joining.cluster_id());
   view.node = parts.runtime.self();
   view.epoch = record.epoch;
-  view.change_under_way = record.epoch != 0 && !record.settled();
+  view.change_under_way = (record.epoch != 0 && !record.settled()) || parts.admin.awaits_record();
   view.replicas = record.replicas;
   std::set<NodeNumber> ids{parts.runtime.self()};
   for (const auto& [peer, facts] : parts.links.all()) ids.insert(peer);

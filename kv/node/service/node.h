@@ -147,6 +147,8 @@ class Node {
   [[nodiscard]] bool leads_a_partition() const;
   /// Says whether a load balancer should send requests here.
   [[nodiscard]] bool takes_requests() const;
+  /// Says whether the node knows that it was removed from its cluster.
+  [[nodiscard]] bool has_left() const;
   /// Calls `done` once the local replica of partition 0 has applied `written`, the revision of a
   /// write made through this node, or once the wait has failed.
   void catch_up(Revision written, Timeout timeout, std::function<void()> done);

@@ -11,6 +11,10 @@ namespace cairn::kv {
 namespace {
 
 constexpr Micros kFarewell = std::chrono::milliseconds{20};
+/// A leaving node waits so long for its removal, and any node so long for a cluster record that is
+/// on its way and may say that it leaves.
+constexpr Micros kLeaveMax = std::chrono::seconds{2}, kRecordMax = std::chrono::milliseconds{400};
+constexpr Micros kLeaveLook = std::chrono::milliseconds{10};
 constexpr Micros kDrainMax = std::chrono::milliseconds{800};
 constexpr Micros kHandOverMax = std::chrono::milliseconds{300};
 constexpr Micros kFlushMax = std::chrono::milliseconds{900};
@@ -18,6 +22,11 @@ constexpr Micros kFlushMax = std::chrono::milliseconds{900};
 constexpr Micros kRescueMax = std::chrono::seconds{30};
 constexpr Micros kCloseMax = std::chrono::milliseconds{300};
 constexpr Micros kRoomLook = std::chrono::milliseconds{1000};
+
+bool is_leaving(const Services& parts) {
+  const ClusterNode* const me = parts.membership.record().node(parts.runtime.self());
+  return me != nullptr && me->state == ClusterNode::State::kLeaving;
+}
 
 /// Ends all work, so that no caller is left waiting. Calling it again is safe. The order matters: a
 /// call that ends may hand its work to a later part. A proposal that ends, for example, is
@@ -62,18 +71,41 @@ void Shutdown::stop(std::function<void()> done) {
     done();
     return;
   }
-  if (parts_.life.stopping()) {
+  if (stopped_ || parts_.life.stopping()) {
     stopped_ = [first = std::move(stopped_), second = std::move(done)] {
       first();
       second();
     };
     return;
   }
+  stopped_ = std::move(done);
+  stop_after_leaving(parts_.runtime.now());
+}
+
+bool Shutdown::awaits_own_removal(Micros waited) const {
+  const ClusterRecord& record = parts_.membership.record();
+  if (!parts_.life.works() || !parts_.links.any_up() || parts_.membership.removed()) return false;
+  if (is_leaving(parts_) || parts_.admin.awaits_record()) return waited < kLeaveMax;
+  const Replica* const metadata = parts_.replicas.find(kMetadataGroup);
+  if (metadata == nullptr || waited >= kRecordMax) return false;
+  if (metadata->applied() < metadata->core().last_index()) return true;
+  parts_.records.refresh();
+  return parts_.records.applied().epoch > record.epoch;
+}
+
+/// Until its removal is done, the old majorities need a leaving node. So it works on for a moment.
+void Shutdown::stop_after_leaving(Micros asked_at) {
+  if (parts_.life.stop_requested()) return;  // It has failed meanwhile.
+  if (!awaits_own_removal(parts_.runtime.now() - asked_at)) return begin_stop();
+  if (const auto& tell = parts_.runtime.seams().stop_advances) tell();
+  parts_.runtime.set_timer(kLeaveLook, [this, asked_at] { stop_after_leaving(asked_at); });
+}
+
+void Shutdown::begin_stop() {
   const bool founded = parts_.life.running();
   parts_.life.begin_stopping();
-  // Set these three fields first. Later steps may run out of memory, and the failure handler then
-  // needs the fields to complete the shutdown.
-  stopped_ = std::move(done);
+  // Set these fields first. Later steps may run out of memory, and the failure handler then needs
+  // the fields to complete the shutdown.
   step_ = Step::kDraining;
   deadline_ = parts_.runtime.now() + kDrainMax;
   flush_limit_ = parts_.runtime.now() + parts_.runtime.options().stop_flush_wait;
@@ -85,6 +117,10 @@ void Shutdown::stop(std::function<void()> done) {
     finish();
     return;
   }
+  if (is_leaving(parts_))
+    parts_.runtime.log(LogLine::Level::kWarning,
+                       "it stops before its removal is done: if the cluster has no majority now, "
+                       "start this node again");
   advance();
 }
 
@@ -197,6 +233,7 @@ void Shutdown::on_failed(const Error& error) {
   parts_.storage.stop();
   end_all_calls(parts_, error);
   parts_.links.stop();
+  if (stopped_) parts_.life.begin_stopping();
   if (parts_.life.stopping())
     parts_.ticker.wake_after(0);  // the tick that failed may have set no timer
 }

@@ -28,6 +28,9 @@ class Shutdown final : private Lifecycle::Observer {
   void on_failed(const Error& error) override;
   void on_report(const Error& error) override;
 
+  [[nodiscard]] bool awaits_own_removal(Micros waited) const;
+  void stop_after_leaving(Micros asked_at);
+  void begin_stop();
   void reopen_with_room();
   void begin_flush();
   void await_rescue();

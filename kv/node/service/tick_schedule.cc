@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cairn/kv/options.h"
+#include "kv/command/types/stopped.h"
 #include "kv/node/hosting/node_ticks.h"
 #include "kv/node/hosting/runtime/ticks.h"
 #include "kv/node/replica/member/replica.h"
@@ -60,6 +61,10 @@ bool has_waiting_calls(Services& parts) {
 
 void maintain_without_disk(Services& parts) {
   maintain_replicas(parts);
+  if (parts.membership.has_left()) {  // These calls may wait for hours, and nothing comes any more.
+    parts.watches.end_all(removed_for_good());
+    parts.locks.end_all(removed_for_good());
+  }
   parts.watches.tick();
   parts.storage.maintain_events();
   parts.config.tick();

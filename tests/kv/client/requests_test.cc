@@ -20,23 +20,12 @@ Client client_of(FakeNode& node, ClientOptions options = {}) {
   return Client::connect({node.address()}, options).value();
 }
 
-TEST(ClientRequests, NodeOfVersion6_IsNeverSentAPutThatKeepsItsTtl) {
+TEST(ClientRequests, NodeOfVersion6_IsNamedAsTooOld) {
   FakeNode node(1, [](const door::Request& request) { return answer_with(request, ReadResult{}); });
   node.speak(6);
-  Client client = client_of(node, {.sessions = false});
-  const Txn txn{.then = {TxnOp::get("j"), TxnOp::put("k", "v").keeping_ttl()}};
-  EXPECT_EQ(client.put("k", "v", {.keep_ttl = true}).error().code, Errc::kUpgradePending);
-  EXPECT_EQ(client.txn(txn).error().code, Errc::kUpgradePending);
-  EXPECT_EQ(node.requests(), 0);
-  EXPECT_TRUE(client.get("k"));
-}
-
-TEST(ClientRequests, NodeOfVersion5_IsNamedAsTooOld) {
-  FakeNode node(1, [](const door::Request& request) { return answer_with(request, ReadResult{}); });
-  node.speak(5);
   node.start();
   const auto client = Client::connect({node.address()}, {.connect_timeout = seconds{2}});
-  EXPECT_NE(client.error().detail.find("0.7.0 or later: upgrade them"), std::string::npos);
+  EXPECT_NE(client.error().detail.find("0.10.0 or later: upgrade them"), std::string::npos);
 }
 
 TEST(ClientRequests, Answer_WithAFieldThatMustNotBeIgnored_AsksForAnUpgrade) {
@@ -53,6 +42,29 @@ TEST(ClientRequests, Compaction_OfAnyNode_IsNotRepeatedAfterALostAnswer) {
   FakeNode node(1, [](const door::Request&) { return FakeNode::Action{{}, true}; });
   EXPECT_EQ(client_of(node).compact().error().code, Errc::kOutcomeUnknown);
   EXPECT_EQ(node.requests(), 1);
+}
+
+TEST(ClientRequests, WaitForReplicas_TrustsNoViewFromBeforeItsChange_NorARemovedNodes) {
+  std::atomic<std::uint64_t> epoch{4};
+  std::atomic<bool> is_removed{false};
+  FakeNode node(1, [&](const door::Request& request) {
+    const Request asked = request_from(std::get<door::Coded>(request.body).bytes).value();
+    const ClusterView view{
+        .nodes = {{.id = 1, .state = "self", .membership = is_removed ? "removed" : "active"}},
+        .partitions = {{.leader = 1, .replicas = {{1, 0, "leader", "voter"}}}},
+        .epoch = epoch,
+        .replicas = 1};
+    const Reply reply =
+        std::holds_alternative<MemberChange>(asked) ? Reply(MemberPlan{.change = 5}) : Reply(view);
+    return answer_with(request, door::Coded{encode_tagged(reply)});
+  });
+  Client client = client_of(node);
+  ASSERT_TRUE(client.change_members({.remove = {2}}));
+  EXPECT_EQ(client.traced({}).wait_for_replicas(1, milliseconds{60}).error().code, Errc::kTimeout);
+  epoch = 6;
+  EXPECT_TRUE(client.wait_for_replicas(1));
+  is_removed = true;
+  EXPECT_TRUE(client.ask(ClusterRequest{}).error().retryable());
 }
 
 TEST(ClientRequests, Backup_WhosePieceIsLost_FailsAndDoesNotSkipIt) {

@@ -50,14 +50,14 @@ class DoorTest : public testing::Test {
   std::optional<TestCluster> cluster_;
 };
 
-TEST_F(DoorTest, ClientBelowVersion4_IsToldToUpgrade_AndLaterOnesAreServed) {
+TEST_F(DoorTest, ClientBelowVersion7_IsToldToUpgrade_AndLaterOnesAreServed) {
   start(1);
-  for (const std::uint16_t version : {1, 3, 4}) {
+  for (const std::uint16_t version : {1, 6, 7}) {
     RawClient client = dial();
     EXPECT_EQ(client.hello({1, version}).value().protocol, version);
     client.ask(put(1, "k", "v"));
     const door::Reply reply = client.answer().value();
-    if (version == 4)
+    if (version == 7)
       EXPECT_TRUE(std::holds_alternative<Written>(reply.body));
     else
       EXPECT_TRUE(std::get<Failure>(reply.body).error.detail.ends_with("with a newer library"));

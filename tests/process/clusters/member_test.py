@@ -2,8 +2,10 @@
 import json
 import os
 import shutil
+import signal
 import time
 import unittest
+import urllib.request
 
 import cluster as processes
 from cluster import Cluster, Writer, check_history, read_all, wait_until
@@ -118,6 +120,72 @@ class Members(unittest.TestCase):
             self.assertEqual(dead.stop(), 0)
             cluster.nodes.remove(dead)
             check_history(self, cluster, writers)
+
+    def test_FourthNode_BesideADeadOne_TakesItsReplicas_NotALiveNodes(self):
+        with Cluster() as cluster:
+            one, _, dead = cluster.nodes
+            dead.kill()
+            four = cluster.add_node()
+            wait_until(lambda: "3 is down" in cluster.kvctl("status")[1], 10, "node 3 is missed")
+            for node in "12":
+                status, _, err = cluster.kvctl("drain", node)
+                self.assertEqual(status, 1)
+                self.assertIn("writes would stop", err)
+            self.assertFalse(one.ask("GET", "/v1/node").json()["draining"])
+
+            plan = self.done(cluster, "member", "add", f"4={four.peer}", "--wait")
+            self.assertRegex(plan, "node 3 is down.*member replace")
+            view = one.ask("GET", "/v1/cluster").json()
+            self.assertEqual(sorted(view["partitions"][0]["wanted"]), [1, 2, 4])
+            wait_until(lambda: "1 more node may fail" in cluster.kvctl("status")[1], 10, "a spare")
+            self.assertNotIn("node 4 has failed", cluster.kvctl("status")[1])
+
+    def test_LeavingNodes_AreStoppedAtOnce_AndTheLastOneServes(self):
+        with Cluster(flags=["--partitions", "4"]) as cluster:
+            one, *leaving = cluster.nodes
+            status, _, err = cluster.kvctl("member", "remove", "2", "3")
+            for node in leaving:
+                node.kill(signal.SIGTERM)
+            self.assertEqual([node.process.wait(10 * processes.PATIENCE) for node in leaving],
+                             [0, 0])
+            one.write("k", b"v")
+            self.assertEqual(status, 0)
+            self.assertIn("nodes 2,3 must run until the change is done", err)
+
+    def test_RemovedNode_EndsItsWatches_AndDoesNotSpeakForTheCluster(self):
+        with Cluster() as cluster:
+            one, two, _ = cluster.nodes
+            url = f"http://{one.host}:{one.http_port}"
+            with urllib.request.urlopen(url + "/v1/watch?prefix=k",
+                                        timeout=10 * processes.PATIENCE) as stream:
+                self.done(cluster, "member", "remove", "1", "--wait")
+                self.assertIn(b"no_leader", stream.read())
+            endpoints = "--endpoints=" + ",".join(f"{n.host}:{n.http_port}" for n in cluster.nodes)
+            self.assertRegex(self.done(cluster, "status", "--wait", endpoints),
+                             "healthy.*\n.*node 1 at .* was removed")
+            self.assertNotIn("seen by node 1", self.done(cluster, "cluster", endpoints))
+            for command in (["status"], ["member", "list"], ["drain", "2"]):
+                status, out, err = cluster.kvctl(*command, node=one)
+                self.assertEqual(status, 1)
+                self.assertIn("was removed from the cluster", out + err)
+            self.assertTrue(two.ready())
+
+    def test_WrongAddress_OfARunningMember_IsNamedAtOnce(self):
+        with Cluster() as cluster:
+            for node in cluster.nodes[:2]:
+                self.done(cluster, "member", "update", f"{node.id}={node.host}:9", "--wait")
+                wait_until(lambda: f"member update {node.id}={node.peer}"
+                           in cluster.kvctl("status")[1], 10, "the status names the way back")
+                self.done(cluster, "member", "update", f"{node.id}={node.peer}", "--wait")
+                wait_until(lambda: "member update" not in cluster.kvctl("status")[1], 10,
+                           "the warning goes")
+
+    def test_NewNode_WithAnotherId_IsExplainedToWhoeverAddsIt(self):
+        with Cluster(1) as cluster:
+            two = cluster.add_node()
+            self.done(cluster, "member", "add", f"7={two.peer}")
+            wait_until(lambda: "start it with --id 7" in str(
+                cluster.nodes[0].ask("GET", "/v1/node").json()["peers"]), 10, "the cause is named")
 
     def test_WipedDirectory_ComesBackAsALearnerAndHoldsAllData(self):
         with Cluster() as cluster:

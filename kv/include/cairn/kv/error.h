@@ -89,7 +89,7 @@ inline constexpr Errc kErrcLast = Errc::kLeaseExists;
 /// Writes that name.
 std::ostream& operator<<(std::ostream& out, Errc e);
 /// May the same request be sent again with a chance to succeed? Prefer Error::retryable(), which
-/// also knows whether the store or client has stopped.
+/// also knows whether the store or client has stopped, or the store was removed from its cluster.
 [[nodiscard]] bool retryable(Errc e) noexcept;
 
 /// Did the write take effect? kNo is a promise: it never will.
@@ -110,6 +110,7 @@ enum class ErrorReason : std::uint8_t {
   kCompressedFile,  // the file may be a backup, but must be uncompressed first
   kMergeBacklog,    // kOverloaded: writes outrun compactions, the log or other background work
   kStopped,         // the store, client or snapshot that was called has ended, so no retry helps
+  kRemoved,         // kNoLeader: this store was removed from its cluster, so no retry helps
 };
 
 struct Error;
@@ -154,7 +155,8 @@ struct Error {
   [[nodiscard]] std::string message() const;  // name and detail
   /// Says whether the same request may succeed if it is sent again after `retry_after_ms`.
   [[nodiscard]] bool retryable() const noexcept {
-    return kv::retryable(code) && reason != ErrorReason::kStopped;
+    return kv::retryable(code) && reason != ErrorReason::kStopped &&
+           reason != ErrorReason::kRemoved;
   }
 
   friend bool operator==(detail::Operand<Error> error, detail::Operand<Errc> other) noexcept {

@@ -1,5 +1,6 @@
 #include "kv/node/hosting/members/admin_calls.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -60,7 +61,11 @@ void AdminCalls::ask(RequestKind kind, raft::GroupId group, const Asked& asked, 
 
 void AdminCalls::change_members(const MemberChange& change, Micros deadline,
                                 Callback<MemberPlan> done) {
-  ask(RequestKind::kChange, kMetadataGroup, change, deadline, std::move(done));
+  ask(RequestKind::kChange, kMetadataGroup, change, deadline,
+      [this, done = std::move(done)](Result<MemberPlan> plan) {
+        if (plan) newest_change_ = std::max(newest_change_, plan->change);
+        done(std::move(plan));
+      });
 }
 
 void AdminCalls::reshard(const ReshardRequest& request, Micros deadline,

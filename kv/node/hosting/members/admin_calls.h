@@ -33,6 +33,8 @@ class AdminCalls final : public LeaderCalls {
   /// Sends one request to rejoin, and ignores the answer. Only the rejoining node retries, until
   /// the cluster record names it, so a node that has stopped meanwhile cannot replace a member.
   void rejoin(const RejoinRequest& request, Micros deadline);
+  /// Says whether a change of members that this node has answered is not in its record yet.
+  [[nodiscard]] bool awaits_record() const { return newest_change_ > membership_.record().epoch; }
 
  private:
   template <class Asked>
@@ -50,6 +52,7 @@ class AdminCalls final : public LeaderCalls {
   PeerRequests& requests_;
   Router& router_;
   AdminService& service_;
+  std::uint64_t newest_change_ = 0;
   unsigned rejoins_ = 0;  // varies the target while no leader is known
 };
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstring>
+#include <string_view>
 #include <utility>
 
 #include "kv/node/hosting/runtime/peer_trouble.h"
@@ -31,6 +32,13 @@ std::string trouble_text(const char* reason) {
   if (std::strcmp(reason, "garbage") == 0 || std::strcmp(reason, "wrong_door") == 0)
     return "what answers there is not a node's peer port, or it speaks TLS";
   return std::string(net::tls_explanation(reason).value_or(reason));
+}
+
+/// An added node that turns this one away says why only in its own log, if at all.
+std::string advice_on_newcomer(const ClusterNode* node, std::string_view reason) {
+  if (node == nullptr || node->incarnation != 0 || (reason != "closed" && reason != "not_admitted"))
+    return {};
+  return "; start it with --id " + std::to_string(node->id) + " and the members as its --cluster";
 }
 
 }  // namespace
@@ -62,8 +70,24 @@ void PeerLinks::reset_all() {
   for (const auto& [node, facts] : facts_) set_->reset(node);
 }
 
+void PeerLinks::dialled_by(const net::Hello& hello) {
+  if (hello.founding.cluster_id != membership_.record().cluster_id) return;
+  dialled_epoch_ = std::max(dialled_epoch_, hello.record_epoch);
+  note_own_address();
+}
+
+/// Connections outlast a change of address, so a new address proves nothing until it is dialled.
+void PeerLinks::note_own_address() {
+  const ClusterRecord& record = membership_.record();
+  const ClusterNode* const me = record.node(runtime_.self());
+  if (me != nullptr && (reached_at_.empty() || me->peer == runtime_.options().peer ||
+                        dialled_epoch_ >= record.epoch))
+    reached_at_ = me->peer;
+}
+
 void PeerLinks::follow_record() {
   if (!set_) return;
+  note_own_address();
   for (const ClusterNode& node : membership_.record().nodes) {
     departed_.erase(node.id);
     if (node.id == runtime_.self()) continue;
@@ -207,7 +231,7 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
     else if (!peer.up && facts.too_old)
       peer.trouble =
           "refused: it does not offer the cluster's feature level; upgrade it, or lift its "
-          "--feature-level; from 0.7.0 or earlier, stop all nodes for the upgrade";
+          "--feature-level; from 0.9.0 or earlier, stop all nodes for the upgrade";
     else if (peer.foreign)
       peer.trouble = "refused: it belongs to another cluster, " +
                      cluster_text(facts.foreign_cluster) +
@@ -215,7 +239,9 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
                      "own directory, or with an empty one and --cluster";
     else if (!peer.up && set_)
       peer.trouble = facts.refused ? "refused: its directory is not the one that this id had"
-                                   : trouble_text(set_->trouble(node));
+                                   : trouble_text(set_->trouble(node)) +
+                                         advice_on_newcomer(membership_.record().node(node),
+                                                            set_->trouble(node));
     all.push_back(std::move(peer));
   }
   return all;

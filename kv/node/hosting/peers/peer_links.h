@@ -66,6 +66,10 @@ class PeerLinks {
   /// those just disconnected.
   std::vector<NodeNumber> drop_departed();
 
+  /// Records that the sender has dialled this node, at the address in the sender's record.
+  void dialled_by(const net::Hello& hello);
+  /// Returns this node's last address in the cluster record that is known to lead to it.
+  [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
   void connected(NodeNumber peer, const net::Hello& hello);
   void heard(NodeNumber peer, const net::Gossip& word);
   void heard(NodeNumber peer, LoadReport load);
@@ -118,6 +122,8 @@ class PeerLinks {
   [[nodiscard]] bool bulk_has_room(raft::NodeId member) const;
 
  private:
+  void note_own_address();
+
   NodeRuntime& runtime_;
   const Membership& membership_;
 
@@ -125,6 +131,8 @@ class PeerLinks {
   std::map<NodeNumber, Micros> departed_;  // when each grace period ends
   std::function<net::LogPosition()> durable_;
   std::unique_ptr<net::PeerSet> set_;
+  std::string reached_at_;
+  std::uint64_t dialled_epoch_ = 0;  // of the newest record by which a peer has dialled this node
 };
 
 }  // namespace cairn::kv

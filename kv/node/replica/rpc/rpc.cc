@@ -164,7 +164,9 @@ struct ReplyWriter {
     f.setRevision(r.error.revision);
     f.setDetail(r.error.detail.c_str());
     f.setLeader(r.leader);
-    f.setReason(static_cast<std::uint8_t>(static_cast<int>(r.error.reason) + 1));
+    // That this node was removed is no reason for its peer to give up.
+    if (r.error.reason != ErrorReason::kRemoved)
+      f.setReason(static_cast<std::uint8_t>(static_cast<int>(r.error.reason) + 1));
   }
   void operator()(const Answer& a) { to.setAnswer(data_of(encode_answer(a))); }
   void operator()(const ReadResult& r) {

@@ -83,7 +83,8 @@ std::optional<Error> Gate::admit(const Intent& what, const Caller& who) {
       return check_admin(what);
     case Kind::kBackup:
     case Kind::kCompact:
-      if (!life_.works()) return refuse_changes(life_, membership_);
+      if (!life_.works() || (what.kind == Kind::kBackup && membership_.has_left()))
+        return refuse_changes(life_, membership_);
       break;
     case Kind::kBackupPiece:
       if (life_.ended()) return Error(Errc::kShuttingDown, "this node has stopped");
@@ -253,7 +254,7 @@ std::optional<Error> Gate::check_read(const Intent& what) const {
   if (what.kind == Intent::Kind::kGet)
     if (auto bad = check_key(what.key)) return bad;
   if (what.timeout.over()) return no_time_left();
-  if (!life_.serves_reads() || !life_.suspension().empty())
+  if (!life_.serves_reads() || !life_.suspension().empty() || membership_.has_left())
     return refuse_changes(life_, membership_);
   return std::nullopt;
 }
