@@ -216,7 +216,8 @@ class RollingUpgrade:
             node.kill()
             shutil.rmtree(node.data_dir)
             self.start(node, old)
-            self.assertEqual(self.cluster.kvctl("status", "--wait")[0], 0)
+            wait_until(lambda at=node: not at.ask("GET", "/v1/cluster").json()["change_under_way"],
+                       60, "it has its votes back")
             self.assertEqual(node.get("present", "?raw").body, b"old")
 
 

@@ -221,7 +221,8 @@ class Copies(unittest.TestCase):
                 return None
 
             def comes_back(on):
-                self.assertEqual(cluster.kvctl("status", "--wait", node=others[0])[0], 0)
+                wait_until(lambda: not one.ask("GET", "/v1/cluster").json()["change_under_way"], 20,
+                           "node 1 has its vote")
                 one.kill()
                 shutil.rmtree(one.data_dir)
                 if on:
