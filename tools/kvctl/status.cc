@@ -54,7 +54,7 @@ int wait_until_healthy(const Context& context) {
     if (page.problems.front() != told) say(page.problems.front());
     told = page.problems.front();
     if (limit.wants_look(steady_clock::now())) limit.look(steady_clock::now(), page);
-    if (limit.is_over(steady_clock::now())) {
+    if (limit.is_over(steady_clock::now()) || kv::health::is_of_removed_node(page.view)) {
       (void)show_page(context, page);
       return fail(kRefused, "the cluster is not healthy yet");
     }

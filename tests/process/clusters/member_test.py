@@ -164,7 +164,7 @@ class Members(unittest.TestCase):
             self.assertRegex(self.done(cluster, "status", "--wait", endpoints),
                              "healthy.*\n.*node 1 at .* was removed")
             self.assertNotIn("seen by node 1", self.done(cluster, "cluster", endpoints))
-            for command in (["status"], ["member", "list"], ["drain", "2"]):
+            for command in (["status", "--wait"], ["member", "list"], ["drain", "2"]):
                 status, out, err = cluster.kvctl(*command, node=one)
                 self.assertEqual(status, 1)
                 self.assertIn("was removed from the cluster", out + err)
