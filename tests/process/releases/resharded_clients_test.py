@@ -7,7 +7,7 @@ import tempfile
 import unittest
 
 from cluster import BIN, HERE, Cluster, Node, free_ports
-from old_release import SECOND, THIRD, link_with_client
+from old_release import SECOND, TENTH, link_with_client
 
 
 class NativeNode(Node):
@@ -72,9 +72,9 @@ def linked_with(release, test):
     return program
 
 
-class OfThirdRelease(Story, unittest.TestCase):
+class OfTenthRelease(Story, unittest.TestCase):
     def setUp(self):
-        self.program = linked_with(THIRD, self)
+        self.program = linked_with(TENTH, self)
 
 
 class OfSecondRelease(unittest.TestCase):
