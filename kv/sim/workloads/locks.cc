@@ -286,6 +286,7 @@ class LockWorkload final : public Workload {
 
   /// Checks that a partition accepts no fencing token once it knows a newer token. It knows a token
   /// after accepting a call with it, or from the grant on if the lock is in that partition.
+  /// Nor does any partition accept a call that began after the next grant.
   void judge_fences(const KeyArea& area, const std::map<Revision, const Claim*>& holders,
                     const Models& models) {
     const KeyArea& guarded = areas().front();
@@ -304,6 +305,10 @@ class LockWorkload final : public Workload {
       const auto place = &passage.claim.area == &area ? place_of(passage) : std::nullopt;
       if (!place) continue;
       passed.emplace(*place, &passage);
+      if (const auto next = holders.upper_bound(passage.claim.token);
+          next != holders.end() &&
+          granted_at(*next->second, models.at(area.group)) < passage.span.begin)
+        fail(passage.span, "passed although it began after the lock had a new holder");
       heard[*place] = std::max(heard[*place], passage.claim.token);
     }
     Revision newest = 0;

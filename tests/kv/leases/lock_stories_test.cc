@@ -157,6 +157,40 @@ TEST(Fences, K1_AHolderThatSleptPastItsTtl_IsRefusedInEveryPartition) {
   EXPECT_EQ(story.finish(story.world.scan(3, {.read = {.fence = fresh}})).value().items.size(), 3u);
 }
 
+TEST(Fences, AnOldToken_IsRefusedWhereTheNewWasNeverUsed_ButARepeatGetsItsFirstAnswer) {
+  for (const bool is_still_held : {true, false}) {
+    LeaseStory story(1, 5, 4);
+    ASSERT_TRUE(story.begin());
+    const Fence old{"lock", story.ask(1, wanted_by("a")).value().token};
+    const auto put = [&](std::uint32_t partition, const std::string& id) {
+      return story.finish(story.world.put(1 + partition, story.key_in(partition), id,
+                                          {.idempotency_key = id, .fence = old}));
+    };
+    std::vector<Revision> first;
+    for (std::uint32_t p = 0; p < 4; ++p) first.push_back(put(p, "first").value().revision);
+    ASSERT_TRUE(story.ask(1, given_back(old.token)));
+    ASSERT_TRUE(put(0, "free") && put(1, "free")) << "the lock has had no new holder yet";
+    const Revision fresh = story.ask(2, wanted_by("b")).value().token;
+    ASSERT_TRUE(is_still_held || story.ask(2, given_back(fresh)));
+
+    const Txn both{
+        .then = {TxnOp::put(story.key_in(2), "late"), TxnOp::put(story.key_in(3), "late")},
+        .fence = old};
+    if (is_still_held) {
+      EXPECT_EQ(code_of(story.ask(3, both)), Errc::kStaleToken);
+    }
+    for (std::uint32_t p = 0; p < 4; ++p) {
+      if (is_still_held) {
+        EXPECT_EQ(put(p, "first").value().revision, first[p]);
+      }
+      const auto late = put(p, "late");
+      ASSERT_EQ(code_of(late), Errc::kStaleToken) << p;
+      EXPECT_EQ(late.error().revision, fresh);
+      EXPECT_EQ(put(p, "first").value().revision, first[p]);
+    }
+  }
+}
+
 TEST(Fences, ATokenOfAnotherLockOrOfTheFuture_IsRefused_AndPoisonsNothing) {
   LeaseStory story(1, 1, 3);
   ASSERT_TRUE(story.begin());

@@ -345,7 +345,13 @@ TEST(MovingLocksTest, OlderToken_StaysRefused_WhenOneSideOfAMergeHasForgottenThe
     ASSERT_TRUE(s.put_with(guarded, {.fence = newer}) && s.release(name, newer.token));
     for (int use = 0; use < 3; ++use) {
       s.world.run_for(seconds{45});
-      ASSERT_TRUE(s.put_with(other, {.fence = older}));
+      // A node of 0.10.0 keeps the older token in use there, and never asks the lock's partition.
+      const Command used = lease_table_command(
+          {.kind = LeaseCommand::Kind::kHearOfToken, .revision = older.token, .name = name});
+      const auto heard = s.finish(s.world.call<Answer>(1, [&](Node& node, Callback<Answer> done) {
+        node.client_command(used, 1 - forgetting, {}, std::move(done));
+      }));
+      ASSERT_EQ(report_of(heard).value().lock.token, older.token);
     }
     ASSERT_TRUE(s.world.stop(1));
     s.world.offer_level(1, kNewestLevel);

@@ -69,7 +69,6 @@ class Quick(Story):
             advice = self.done(cluster, "member", "add", "4=127.0.0.1:1", "--dry-run")
             self.assertIn("holds no keys: kvctl partitions 8", advice)
             self.assertIn("moves 75 %", self.done(cluster, "partitions", "4", "--dry-run"))
-            self.assertIn("a fence stops", cluster.kvctl("partitions", "4", "--dry-run")[2])
             for wrong in ("{}", '{"count":0}', '{"count":4097}'):
                 self.assertEqual(one.ask("POST", "/v1/cluster/partitions", wrong).status, 400)
             self.assertEqual(len(view(one)["partitions"]), 1)

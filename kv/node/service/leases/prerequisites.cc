@@ -88,14 +88,44 @@ void Prerequisites::bind_next(const std::shared_ptr<Job>& job) {
                  [job](Result<Answer> answer) { job->answer(std::move(answer)); });
 }
 
+/// The group judges a request by the newest token that it has heard of. So it must hear of a new
+/// holder from each request that begins after the grant, even from one of the old holder.
+void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros deadline,
+                              Callback<Revision> done) {
+  if (routes_.group_of(fence.name) == group) return done(fence.token);
+  find_newest(fence, deadline, [=, this](const Result<Revision>& newest) {
+    if (!newest) return done(newest.error());
+    pass_on(group, {fence.name, std::max(fence.token, *newest)}, deadline, done);
+  });
+}
+
+/// A read shows the token only while the lock is held. Otherwise it takes a log entry, which also
+/// keeps the partition from forgetting a lock whose last token is still in use.
+void Prerequisites::find_newest(const Fence& fence, Micros deadline, Callback<Revision> done) {
+  const raft::GroupId group = routes_.group_of(fence.name);
+  const auto here = [=, this](const LockRequest& asked, const Callback<LockState>& answer) {
+    calls_.read_lock(group, asked.name, deadline, [answer](const Result<LeaseReport>& report) {
+      report ? answer(lock_state_of({}, report->lock)) : answer(report.error());
+    });
+  };
+  const Callback<LockState> was_read = [=, this](const Result<LockState>& lock) {
+    if (lock && lock->held) return done(lock->token);
+    if (!lock && lock.error().code != Errc::kOverloaded) return done(lock.error());
+    tell(group, fence, 0, deadline, [done](const Result<LeaseReport>& report) {
+      report ? done(report->lock.token) : done(report.error());
+    });
+  };
+  calls_.reads().ask_partition({group, deadline}, LockRequest{.name = fence.name}, here, was_read);
+}
+
 /// Has the lock's own partition confirm the token, so that a forged token cannot fence others out.
 /// The confirmation is valid for half of kFenceMemoryMs, counted from before it was requested. So
 /// if `group` learns a newer token meanwhile, it still remembers that token when a valid
 /// confirmation arrives.
-void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros deadline,
-                              Callback<Revision> done) {
+void Prerequisites::pass_on(raft::GroupId group, const Fence& fence, Micros deadline,
+                            Callback<Revision> done) {
   const Fact fact{group, fence.token, fence.name, routes_.epoch()};
-  if (routes_.group_of(fence.name) == group || is_known(fact)) return done(fence.token);
+  if (is_known(fact)) return done(fence.token);
   const auto heard = [=, this](const Result<LeaseReport>& report) {
     if (!report) return done(report.error());
     if (report->lock.token < fence.token) return done(no_leader("the token came too late"));
@@ -108,8 +138,8 @@ void Prerequisites::introduce(raft::GroupId group, const Fence& fence, Micros de
     const raft::GroupId lock_group = routes_.group_of(fence.name);
     tell(lock_group, fence, 0, deadline, [=, this](const Result<LeaseReport>& lock) {
       if (!lock) return done(lock.error());
-      if (lock->lock.token != fence.token) return done(lock->lock.token);
-      tell(group, fence, until_ms, deadline, heard);
+      if (lock->lock.token < fence.token) return done(lock->lock.token);
+      tell(group, {fence.name, lock->lock.token}, until_ms, deadline, heard);
     });
   });
 }

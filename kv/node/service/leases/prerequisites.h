@@ -1,5 +1,5 @@
 // Takes the steps in other partitions that a request needs first: a lease must be bound to the
-// key's partition, and that partition must have heard of a fence's token.
+// key's partition, and that partition must have heard of the newest token of a fence's lock.
 //
 // These steps never refuse a write for its lease or its token. The write's own log entry does that,
 // so a repeated write still gets its first answer.
@@ -72,9 +72,12 @@ class Prerequisites {
   using Fact = std::tuple<raft::GroupId, std::uint64_t, std::string, std::uint32_t>;
 
   void bind_next(const std::shared_ptr<Job>& job);
-  /// Tells the group of the fencing token, if it is the lock's newest token. `done` gets the newest
-  /// token that was seen.
+  /// Tells the group of the lock's newest token, unless that is older than the fence's. `done` gets
+  /// the newest token that was seen.
   void introduce(raft::GroupId group, const Fence& fence, Micros deadline, Callback<Revision> done);
+  /// Asks the lock's own partition for its newest token, which is 0 once it has forgotten the lock.
+  void find_newest(const Fence& fence, Micros deadline, Callback<Revision> done);
+  void pass_on(raft::GroupId group, const Fence& fence, Micros deadline, Callback<Revision> done);
   void tell(raft::GroupId group, const Fence& fence, std::uint64_t until_ms, Micros deadline,
             LeaseCalls::Done done);
   void check_all(const SelectGroups& groups, const Fence& fence, Micros deadline, bool introduces,
