@@ -1,6 +1,7 @@
 #include "wal/segment_store.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <string_view>
 #include <utility>
@@ -27,7 +28,8 @@ constexpr std::uint64_t kAllocatedSegmentMin = 1u << 20;
 constexpr std::uint64_t kFilledAheadBytes = 256u << 10;
 
 Result<void> write_zeros(File& file, std::uint64_t from, std::uint64_t to) {
-  static const std::vector<char> zeros(kZerosBytes, '\0');
+  // It has no destructor, since a store may write while the process exits.
+  static constinit std::array<char, kZerosBytes> zeros{};
   for (std::size_t n = 0; from < to; from += n) {
     n = std::min<std::uint64_t>(zeros.size() - from % kCachePageBytes, to - from);
     if (auto written = file.write_at(from, {zeros.data(), n}); !written) return written;

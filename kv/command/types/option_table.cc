@@ -75,7 +75,8 @@ std::string with_option_names(std::string message) {
   for (std::size_t at = 0; (at = message.find("--", at)) != std::string::npos; at += 2) {
     if ((at != 0 && message[at - 1] != ' ') || is_in_kvctl_command(message, at)) continue;
     const std::size_t size = message.find_first_not_of("abcdefghijklmnopqrstuvwxyz-", at) - at;
-    static const auto names = option_names_by_flag();
+    // It is never destroyed, since a store may be opened while the process exits.
+    static const auto& names = *new auto(option_names_by_flag());
     if (const auto name = names.find(std::string_view(message).substr(at, size));
         name != names.end())
       message.replace(at, name->first.size(), name->second);

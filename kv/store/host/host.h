@@ -28,6 +28,7 @@
 #include "kv/store/host/held_calls.h"
 #include "kv/store/host/io_threads.h"
 #include "kv/store/host/loop_watchdog.h"
+#include "kv/store/host/process.h"
 #include "kv/store/host/recent_refusals.h"
 #include "kv/store/host/revocable_view.h"
 #include "kv/store/host/waiting_calls.h"
@@ -216,8 +217,9 @@ class Host : public std::enable_shared_from_this<Host> {
   Options options_;
   std::atomic<std::chrono::milliseconds> timeout_{options_.timeout};
   std::atomic<std::chrono::milliseconds> idempotency_window_{window_of(options_)};
-  std::function<void(Options&)> edit_options_;  // loop thread
-  std::string http_ = options_.http;            // as it is announced; loop thread
+  std::function<void(Options&)> edit_options_;         // loop thread
+  std::string http_ = options_.http;                   // as it is announced; loop thread
+  std::optional<TableDescriptors> table_descriptors_;  // of the present node
   const std::shared_ptr<wal::FileSystem> files_;
   /// Ties the paths of `files_` to the directory that was opened, also for a node that begins anew.
   std::shared_ptr<const void> pinned_directory_;

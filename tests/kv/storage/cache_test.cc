@@ -104,7 +104,7 @@ TEST_F(CachedBlocks, MoreTablesThanMayBeOpen_AreClosedAndOpenedAgain) {
   for (int run = 0; run < 20; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
   const Items all = scan();
   const std::uint64_t bytes_of_all = database_->open_table_bytes();
-  options_.open_files_max = 64 + 2;  // LevelDB has the others.
+  options_.open_files_max = 2;
   open();
   for (int again = 0; again < 2; ++again) {
     const std::uint64_t opens = disk_->calls(Disk::Call::kOpen);
@@ -112,6 +112,22 @@ TEST_F(CachedBlocks, MoreTablesThanMayBeOpen_AreClosedAndOpenedAgain) {
     EXPECT_GE(disk_->calls(Disk::Call::kOpen) - opens, 18U);
     EXPECT_LT(database_->open_table_bytes(), bytes_of_all / 5);
   }
+}
+
+TEST_F(CachedBlocks, WithFewDescriptors_FlushesAndMergesKeepNoFurtherTablesOpen) {
+  // By these rules, the disk reports each attempt to replace a file that is open.
+  int open_tables = 0;
+  disk_->keep_rules_of_windows([&open_tables](const std::string&) { ++open_tables; });
+  options_.open_files_max = 2;
+  open();
+  for (int run = 0; run < 20; ++run) ASSERT_TRUE(write_run(run, 'a') && flush());
+  database_->merge_at(prefix_ + name(1));
+  ASSERT_EQ(std::ssize(scan()), 20 * kRun);
+  for (const std::string& file : disk_->list("d").value()) {
+    ASSERT_TRUE(disk_->open("other", wal::OpenMode::kCreateTruncate));
+    if (is_table(file)) (void)disk_->rename("other", "d/" + file, wal::RenameMode::kReplace);
+  }
+  EXPECT_TRUE(open_tables >= 1 && open_tables <= 2) << open_tables;
 }
 
 TEST_F(ReplacedTables, StayForACursor_ButNotForAMoment) {

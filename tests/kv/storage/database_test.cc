@@ -49,7 +49,7 @@ class World {
     options.write_buffer_bytes = buffer_bytes_;
     options.record_cache_bytes = 40'000 << random_.below(6);
     options.block_cache_bytes = 4000 << random_.below(12);
-    options.open_files_max = 65 + static_cast<int>(random_.below(8));
+    options.open_files_max = 1 + static_cast<int>(random_.below(8));
     options.compression =
         random_.one_in(3) ? TableCompression::kOnceAllowed : TableCompression::kOff;
     database_ = *Database::open(disk_, "d", options, &background_, &detail);
@@ -262,9 +262,11 @@ TEST(Database, TooManyFilesOpen_FailsThatReadAlone) {
     database->flush([](const auto& point) { EXPECT_TRUE(point); });
   }
   const auto database = open();
-  disk.fail(wal::MemoryFileSystem::Call::kOpen, 1, EMFILE);
+  disk.fail(wal::MemoryFileSystem::Call::kOpen, 1, EMFILE, /*sticky=*/true);
   EXPECT_EQ(database->get("k", &value).error(), EngineError::kFailed);
   EXPECT_FALSE(database->failed());
+  // The get closes the other tables, and tries once more.
+  disk.fail(wal::MemoryFileSystem::Call::kOpen, 1, EMFILE);
   ASSERT_TRUE(database->get("k", &value));
   EXPECT_EQ(value, "v");
 }

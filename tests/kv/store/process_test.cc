@@ -1,8 +1,10 @@
 // A store in somebody else's program: its signals, its children, its descriptors, its disk and its
 // processor.
 #include <fcntl.h>
+#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -14,10 +16,12 @@
 #include <functional>
 #include <set>
 #include <stdexcept>
+#include <thread>
 
 #include "cairn/http/server.h"
 #include "cairn/kv/client.h"
 #include "cairn/kv/test_cluster.h"
+#include "kv/store/host/process.h"
 #include "tests/kv/store/support.h"
 
 /// A forked child lacks the threads that own memory, so LeakSanitizer judges the parent alone.
@@ -234,6 +238,58 @@ TEST_F(StoreProcessTest, ForkedChild_IsRefusedAtOnce_EndsAndHarmsNobody) {
   for (std::uint64_t id = 1; id <= 3; ++id) EXPECT_TRUE(static_cluster->node(id).put("k", "w"));
   static_cluster->stop(1);
   EXPECT_TRUE(static_cluster->restart(1)) << "its directory is still there";
+}
+
+/// Scans the static store when it is destroyed, and ends the process if a value is wrong.
+struct LastScan {
+  static constexpr int kItems = 300;
+  static std::string value_of(const std::string& key) { return std::string(2048, key.back()); }
+  static void scan() {
+    const auto is_right = [](const Item& item) { return item.value == value_of(item.key); };
+    const auto seen = static_store->for_each({}, is_right);
+    if (!seen || *seen != kItems) ::_exit(1);
+  }
+  ~LastScan() { scan(); }
+};
+
+TEST_F(StoreProcessTest, Scans_WorkInExitHandlersAndInDestructorsOfThreadLocals) {
+  std::fflush(nullptr);
+  const pid_t child = ::fork();
+  if (child == 0) {
+    static_store.emplace(Store::open(options()).value());
+    WriteBatch batch;
+    for (int i = 0; i < LastScan::kItems; ++i)
+      batch.put(std::to_string(i), LastScan::value_of(std::to_string(i)));
+    if (!static_store->write(batch) || !static_store->compact()) ::_exit(2);
+    ::mallopt(M_PERTURB, 0x5A);  // so that freed memory does not look right
+    std::thread([] {
+      thread_local const LastScan last;
+      LastScan::scan();
+    }).join();
+    LastScan::scan();
+    std::exit(std::atexit(LastScan::scan));
+  }
+  EXPECT_EQ(status_of(child), 0);
+}
+
+TEST_F(StoreProcessTest, UnderALowLimit_TheTablesOfSeveralStores_LeaveHalfOfTheDescriptors) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    const rlimit few{256, 256};
+    ChildChecks check;
+    check.that(::setrlimit(RLIMIT_NOFILE, &few) == 0);
+    const std::size_t alone = TableDescriptors().count();
+    {
+      const TableDescriptors first, second, third;
+      check.that(first.count() + second.count() + third.count() <= 128);
+    }
+    open();
+    check.that(TableDescriptors().count() < alone / 2 + 8);
+    close();
+    check.that(TableDescriptors().count() >= alone - 2);
+    ::_exit(check.failed());
+  }
+  EXPECT_EQ(status_of(child), 0) << "the number of the check that failed";
 }
 
 /// A child that lives until the parent lets it go.

@@ -156,8 +156,9 @@ leveldb::Status LevelDbEnv::NewRandomAccessFile(const std::string& path,
       const leveldb::Status status = not_opened(path, opened.error());
       return status.IsNotFound() ? leveldb::Status::Corruption(path, "missing table") : status;
     }
+    if (keeps_tables_closed_) opened->reset();
     std::unique_ptr<leveldb::RandomAccessFile> table(
-        make_random_access_file(path, std::move(*opened), health_));
+        make_random_access_file(files_, path, std::move(*opened), health_));
     *result = new ThrottledTable(std::move(table), *this);
     return leveldb::Status::OK();
   });

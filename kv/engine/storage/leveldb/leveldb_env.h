@@ -49,6 +49,8 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
 
   /// Before LevelDB is opened: whatever it changes is dropped, and it makes no tables (look.h).
   void only_look() { only_looks_ = true; }
+  /// Before LevelDB is opened: each read of a table opens its file, and closes it again.
+  void keep_tables_closed() { keeps_tables_closed_ = true; }
   /// Before LevelDB is opened: it finds a log with these bytes.
   void replay_log(std::uint64_t number, std::string bytes);
   /// Any of these may be null.
@@ -137,6 +139,7 @@ class LevelDbEnv final : public LevelDbBase<leveldb::Env>, private NameSync {
   std::atomic<NextEdit> next_edit_{NextEdit::kOther};
   std::string replayed_log_;  // until LevelDB has opened it
   bool only_looks_ = false;
+  bool keeps_tables_closed_ = false;
   DiskHealth health_;
   std::atomic<std::uint64_t> table_bytes_written_{0};
 

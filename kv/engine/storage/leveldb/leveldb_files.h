@@ -54,7 +54,8 @@ inline constexpr std::uint64_t kWholeFile = ~std::uint64_t{0};
 leveldb::SequentialFile* make_sequential_file(std::string path, std::unique_ptr<wal::File> file,
                                               std::uint64_t end, DiskHealth& health);
 leveldb::SequentialFile* make_sequential_file(std::string bytes, DiskHealth& health);
-leveldb::RandomAccessFile* make_random_access_file(std::string path,
+/// Without `file`, each read opens the file for itself.
+leveldb::RandomAccessFile* make_random_access_file(wal::FileSystem& files, std::string path,
                                                    std::unique_ptr<wal::File> file,
                                                    DiskHealth& health);
 

@@ -8,6 +8,7 @@
 #include "kv/engine/storage/common/prefetch.h"
 #include "kv/engine/storage/leveldb/compression.h"
 #include "kv/engine/storage/leveldb/leveldb_slice.h"
+#include "wal/shortage.h"
 
 namespace cairn::kv {
 namespace {
@@ -41,6 +42,10 @@ leveldb::Status OpenTable::open(TableContext& context, const ListedTable& listed
                                 boost::intrusive_ptr<OpenTable>* opened) {
   std::string path = context.directory + '/' + numbered_name(listed.number, ".ldb");
   wal::Result<std::unique_ptr<wal::File>> file = context.files.open(path, wal::OpenMode::kRead);
+  if (!file && wal::is_out_of_files(file.error())) {
+    context.tables.trim({.bytes = 0, .entries = 0});
+    file = context.files.open(path, wal::OpenMode::kRead);
+  }
   if (!file) {
     context.health.not_opened(file.error());
     const leveldb::Status status = to_status(path, file.error());

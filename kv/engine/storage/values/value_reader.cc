@@ -5,6 +5,8 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <utility>
 
+#include "wal/shortage.h"
+
 namespace cairn::kv {
 namespace {
 
@@ -26,7 +28,19 @@ struct ValueWindows {
   boost::unordered_flat_map<std::uint64_t, ValueWindow> by_file;
 };
 
-thread_local ValueWindows value_windows;
+/// Returns null once the thread's windows are destroyed. An exit handler may still read then, and
+/// so may the destructor of a global or of an earlier thread-local.
+ValueWindows* windows_of_this_thread() {
+  static constinit thread_local bool are_destroyed = false;
+  struct Owner {
+    ~Owner() { are_destroyed = true; }
+    ValueWindows windows;
+  };
+  if (are_destroyed) return nullptr;
+  thread_local Owner owner;
+  return &owner.windows;
+}
+
 std::atomic<std::uint64_t> value_reader_versions{0};
 
 leveldb::Slice open_file_key(const std::uint64_t& file) {
@@ -54,6 +68,10 @@ std::string ValueReader::path_of(std::uint64_t file) const {
 leveldb::Status ValueReader::open(std::uint64_t file, std::unique_ptr<wal::File>* opened) const {
   const std::string path = path_of(file);
   wal::Result<std::unique_ptr<wal::File>> result = files_.open(path, wal::OpenMode::kRead);
+  if (!result && wal::is_out_of_files(result.error())) {
+    open_files_->Prune();
+    result = files_.open(path, wal::OpenMode::kRead);
+  }
   if (!result) {
     health_.not_opened(result.error());
     const leveldb::Status status = to_status(path, result.error());
@@ -90,7 +108,9 @@ leveldb::Status ValueReader::read(std::uint64_t file, std::uint64_t offset, char
 
 /// Reads through a read-ahead window, which grows while reads are sequential in either direction.
 leveldb::Status ValueReader::read_ahead(const ValuePlace& place, char* out, std::size_t* bytes) {
-  ValueWindows& all = value_windows;
+  ValueWindows* const own = windows_of_this_thread();
+  if (own == nullptr) return read(place.file, place.offset, out, bytes);
+  ValueWindows& all = *own;
   if (all.version != version_ || all.bytes > kValueWindowsBytesMax ||
       all.by_file.size() > kValueWindowsMax)
     all = {version_, 0, {}};
