@@ -5,6 +5,7 @@
 #include <set>
 #include <system_error>
 
+#include "kv/command/codec/limits.h"
 #include "kv/command/codec/txn_codec.h"
 #include "kv/command/util/overflow.h"
 
@@ -156,6 +157,11 @@ void Attempt::learn(std::vector<TxnOp> reads, std::vector<TxnOpResult> results) 
   }
 }
 
+LeaseId Attempt::lease_read(std::string_view key) const {
+  const auto known = items_.find(key);
+  return known != items_.end() && known->second ? known->second->lease : 0;
+}
+
 bool Attempt::has_seen(std::vector<TxnOpResult> results) const {
   Attempt again;
   again.learn(reads_, std::move(results));
@@ -195,15 +201,22 @@ Result<void> Attempt::write(TxnOp operation) {
     }
   }
   TxnOp& place = writes_[operation.key];
+  written_bytes_ -= place.key.size() + place.value.size();
+  written_bytes_ += operation.key.size() + operation.value.size();
   place = std::move(operation);
+  // A node may have lower limits. These are the highest, and end a function that would not stop.
+  if (writes_.size() > kCommandOperationsMax || written_bytes_ > kCommandBytesMax)
+    return Error(Errc::kTooLarge,
+                 "the function writes more than 65,536 keys or 16 MiB: use several transactions");
   return {};
 }
 
 bool Attempt::guards_can_recover() const {
   // Revisions only rise, so a failed guard on a key's revision never holds again.
-  return std::any_of(guards_.begin(), guards_.end(), [](const Compare& guard) {
-    return guard.scope != Compare::Scope::kKey || guard.number == 0;
-  });
+  return shed_guards_can_recover_ ||
+         std::any_of(guards_.begin(), guards_.end(), [](const Compare& guard) {
+           return guard.scope != Compare::Scope::kKey || guard.number == 0;
+         });
 }
 
 std::string Attempt::contested_name() const {
@@ -217,7 +230,17 @@ std::string Attempt::contested_name() const {
   }
   for (const auto& [key, operation] : writes_)
     if (items_.contains(key)) return key;
-  return {};
+  return shed_name_;
+}
+
+void Attempt::shed() {
+  constexpr std::size_t kLarge = 1024;
+  if (writes_.empty() || reads_.size() + writes_.size() < kLarge) return;
+  Attempt rest;
+  rest.listed_ = listed_;
+  rest.shed_name_ = contested_name();
+  rest.shed_guards_can_recover_ = guards_can_recover();
+  *this = std::move(rest);
 }
 
 std::vector<TxnOp> Attempt::writes() const {

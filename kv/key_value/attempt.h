@@ -34,13 +34,18 @@ class Attempt {
   void learn(std::vector<TxnOp> reads, std::vector<TxnOpResult> results);
   /// Returns all reads that were passed to learn(), in order.
   [[nodiscard]] const std::vector<TxnOp>& reads() const { return reads_; }
+  /// Returns the lease that the key had when it was read, or 0.
+  [[nodiscard]] LeaseId lease_read(std::string_view key) const;
   /// Says whether `results`, from repeating reads(), hold the same items as the first time.
   [[nodiscard]] bool has_seen(std::vector<TxnOpResult> results) const;
 
   /// Notes a put, a remove or an add. All writes of a key are merged into one.
   [[nodiscard]] Result<void> write(TxnOp operation);
   /// Drops the writes, for a function that starts over with the same reads.
-  void forget_writes() { writes_.clear(); }
+  void forget_writes() {
+    writes_.clear();
+    written_bytes_ = 0;
+  }
 
   /// Returns conditions that hold exactly while everything that was read is unchanged.
   [[nodiscard]] const std::vector<Compare>& guards() const { return guards_; }
@@ -52,6 +57,9 @@ class Attempt {
   /// that the attempt both reads and writes. If it removes a listed key, it is that list's start,
   /// because the head of a queue is another key each time.
   [[nodiscard]] std::string contested_name() const;
+  /// Frees the reads and writes of a large attempt whose commit has copied them, since applying
+  /// that takes memory too. Only what judges a failed commit stays.
+  void shed();
   /// Returns how many items the lists of this attempt have read.
   [[nodiscard]] std::size_t listed() const { return listed_; }
 
@@ -70,6 +78,10 @@ class Attempt {
   std::size_t listed_ = 0;
   std::vector<Compare> guards_;
   std::map<std::string, TxnOp, std::less<>> writes_;
+  std::size_t written_bytes_ = 0;  // of the keys and values in `writes_`
+  // What contested_name() and guards_can_recover() said before shed().
+  std::string shed_name_;
+  bool shed_guards_can_recover_ = false;
 };
 
 /// Returns the number that an item holds, as `add` reads it; an absent item holds 0.

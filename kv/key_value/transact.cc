@@ -29,9 +29,8 @@ struct Updater {
       const std::optional<Item> was = t.get(self->key);
       const auto& next = self->value = self->function(was ? &*was : nullptr);
       if (!next) return;
-      // Only a key with a ttl gets `keep_ttl`, so that all other updates work below its level.
-      t.put(self->key, *next,
-            {.lease = was ? was->lease : 0, .keep_ttl = was && was->ttl.count() != 0});
+      // Only a key that expires gets `keep_ttl`, so that all other updates work below its level.
+      t.put(self->key, *next, {.keep_ttl = was && (was->lease != 0 || was->ttl.count() != 0)});
     };
   }
 
@@ -170,8 +169,8 @@ void KeyValue::start_transaction(TransactKind kind, TransactFunction function,
               });
 }
 
-Result<TransactResult> KeyValue::transact(const TransactFunction& function,
-                                          TransactOptions options) {
+StrictResult<TransactResult> KeyValue::transact(const TransactFunction& function,
+                                                TransactOptions options) {
   return run_transaction(TransactKind::kTransact, function, std::move(options));
 }
 

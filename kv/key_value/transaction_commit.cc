@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/codec/command.h"
 #include "kv/key_value/transaction_run.h"
 
 namespace cairn::kv {
@@ -42,6 +43,7 @@ void Transaction::Run::conclude(Callback<Verdict> done) {
   if (has_effect(txn)) {
     if (outdated_ || others_are_first()) return retry(std::move(done));
     txn.conditions = attempt_.guards();
+    attempt_.shed();
     txn.fence = options_.fence;
     const bool begins_at_home =
         txn.conditions.empty() ? !txn.then.empty() : txn.conditions.front().key == home_key();
@@ -56,7 +58,7 @@ void Transaction::Run::conclude(Callback<Verdict> done) {
   }
   commit_deadline_ = deadline_;
   if (kind_ != Kind::kTransact) make_repeatable(txn);
-  const auto shared = std::make_shared<const Txn>(std::move(txn));
+  const auto shared = std::make_shared<Txn>(std::move(txn));
   if (!blocking_ || options_.stop.stop_possible() || refuse_request())
     return commit(shared, 0, std::move(done));
   own_commit_ = shared;
@@ -68,9 +70,11 @@ void Transaction::Run::conclude(Callback<Verdict> done) {
 Result<calls::Verdict> Transaction::Run::conclude_and_wait() {
   Result<Verdict> verdict = calls::wait_for<Verdict>(
       driver_, [this](Callback<Verdict>&& done) { conclude(std::move(done)); });
-  const std::shared_ptr<const Txn> txn = std::exchange(own_commit_, nullptr);
+  const std::shared_ptr<Txn> txn = std::exchange(own_commit_, nullptr);
   if (!verdict || !txn) return verdict;
-  Txn timed = *txn;
+  // A commit that is never sent again needs no copy. What stays only tells that it has writes.
+  const bool is_sent_once = txn->idempotency_key.empty() && read_back_.empty();
+  Txn timed = is_sent_once ? std::exchange(*txn, {.then = {TxnOp()}}) : *txn;
   timed.timeout = calls::time_until(driver_, commit_deadline_);
   Result<TxnResult> answer = kv_.txn(std::move(timed));
   if (answer && answer->succeeded) return committed(*answer);
@@ -125,6 +129,14 @@ void Transaction::Run::commit_failed(const std::shared_ptr<const Txn>& txn, unsi
   if (error.committed == Committed::kUnknown && has_effect(*txn)) {
     unsettled_ = true;
     may_still_commit_ = may_still_commit_ || (keyed() && attempt_.guards_can_recover());
+  }
+  // Below the level of `keep_ttl`, an update names its key's lease, which needs the right `lease`.
+  if (const LeaseId lease = attempt_.lease_read(read_back_);
+      error.code == Errc::kUpgradePending && lease != 0 && has_put_keeping_ttl(*txn)) {
+    const auto older = std::make_shared<Txn>(*txn);
+    older->then.front().keep_ttl = false;
+    older->then.front().lease = lease;
+    return commit(older, failures, std::move(done));
   }
   // The commit checks each listed item twice, so the node's limit is not the function's.
   if (error.code == Errc::kTooLarge && attempt_.listed() > kListedTogetherMax)

@@ -25,6 +25,7 @@
 #include "cairn/kv/driver.h"
 #include "cairn/kv/key_value.h"
 #include "cairn/kv/stoppable_calls.h"
+#include "kv/command/codec/limits.h"
 #include "kv/key_value/attempt.h"
 #include "kv/key_value/direct_snapshot.h"
 #include "kv/key_value/pinned_reads.h"
@@ -101,6 +102,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
       auto found = look(attempt_);
       if (!found) fail(found.error());
       if (found->index() == 0) return std::get<0>(std::move(*found));
+      if (attempt_.reads().size() + std::get<1>(*found).size() > kCommandOperationsMax)
+        fail(Error(Errc::kTooLarge, "a transaction can read 65,536 keys: use for_each()"));
       wanted_ = std::get<1>(std::move(*found));
       if (attempt_.guards().empty()) first_key_ = wanted_.front().key;
       if (take_read_ahead() || !blocking_ || read_directly()) continue;
@@ -396,8 +399,8 @@ class Transaction::Run : public std::enable_shared_from_this<Run> {
   /// The first key or prefix that was read, or else the first key that was written.
   std::string first_key_;
   std::uint32_t conflicts_ = 0;
-  std::shared_ptr<const Txn> own_commit_;  // conclude() leaves it to conclude_and_wait()
-  calls::Micros commit_deadline_{0};       // The present commit is sent again only until this time.
+  std::shared_ptr<Txn> own_commit_;   // conclude() leaves it to conclude_and_wait()
+  calls::Micros commit_deadline_{0};  // The present commit is sent again only until this time.
   bool unsettled_ = false;  // a commit got no answer, and no repeat of it has got one since
   /// Set if a commit got no answer, and a delayed copy of it could find its conditions true again.
   /// The idempotency key lets only one commit through, so the function may run again all the same.

@@ -87,12 +87,13 @@ class Headers(unittest.TestCase):
     def test_TestingAnAnswerThatCanMeanNo_IsRefusedWithAdvice_UnlessItHasAName(self):
         def errors(body):
             return errors_of("#include <cairn/kv/async.h>\nusing namespace cairn::kv;\n"
-                             "#include <boost/asio/use_awaitable.hpp>\nnamespace asio = boost::asio;"
+                             "#include <boost/asio/use_awaitable.hpp>\n"
+                             "namespace asio = boost::asio;"
                              "asio::awaitable<void> use(Store& store) {" + body + "co_return; }")
 
         direct = errors('if (store.get("k")); if (!store.read("k")); while (store.txn({}));'
-                        "if (store.transact({}) && true);"
-                        'if (auto named = store.get("k")); const Result<TxnResult> r = store.txn({});')
+                        "if (store.transact({}) && true); Result<TxnResult> r = store.txn({});"
+                        'if (auto named = store.get("k"));')
         generic = errors('if (store.snapshot()->get("k")); if (store.ask(Txn()));'
                          'if (co_await async_get(store, "k", asio::use_awaitable));')
         self.assertCountEqual(re.findall(r"too: test (\S+),", "".join(direct)),

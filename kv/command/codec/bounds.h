@@ -35,4 +35,12 @@ namespace cairn::kv {
   return Error(Errc::kBadRequest, "start and end are whole keys, and must begin with the prefix");
 }
 
+/// Refuses a scan whose prefix or bounds no key could have, before anything copies them.
+[[nodiscard]] inline std::optional<Error> check_sizes(const ScanOptions& scan) {
+  if (scan.prefix.size() > kCommandKeyBytesMax)
+    return Error(Errc::kKeyTooLarge,
+                 "the prefix has more than " + std::to_string(kCommandKeyBytesMax) + " bytes");
+  return bounds_fit(scan) ? std::nullopt : check_bounds({}, scan);
+}
+
 }  // namespace cairn::kv

@@ -100,6 +100,61 @@ TEST_P(Contract, APlainAdd_KeepsItsKeysLifetime) {
   EXPECT_EQ(kv().get(key("leased")).value().value().lease, lease);
 }
 
+TEST_P(Contract, AComputedTtlOfZero_IsRefused_AndAnItemsTtlCanBePassedOn) {
+  const std::string k = key("session");
+  const auto left = std::chrono::floor<std::chrono::seconds>(900ms);
+  WriteOptions counted_down{.ttl = 5s};
+  counted_down.ttl -= 5s;
+  const auto put = [&](Transaction& t) { t.put(k, "v", {.ttl = left}); };
+  const auto add = [&](Transaction& t) { t.add(k, 1, {.ttl = left}); };
+  for (const std::string& outcome :
+       {outcome_of(kv().put(k, "v", {.ttl = left})), outcome_of(kv().put(k, "v", counted_down)),
+        outcome_of(kv().write(WriteBatch().put(k, "v"), {.ttl = left})),
+        outcome_of(kv().txn({.then = {TxnOp::add(k, 1, left)}})),
+        outcome_of(kv().txn({.then = {TxnOp::add(k, 1U, left)}})), outcome_of(kv().transact(put)),
+        outcome_of(kv().transact(add))})
+    EXPECT_EQ(outcome, "bad_request");
+  EXPECT_EQ(at("session"), "-");
+
+  for (const Ttl ttl : {Ttl(), Ttl(1h)}) {
+    kv().put(k, "v", {.ttl = ttl}).value();
+    kv().put(key("copy"), "v", {.ttl = kv().get(k).value().value().ttl}).value();
+    EXPECT_EQ(std::chrono::round<std::chrono::hours>(kv().get(key("copy")).value()->ttl), ttl);
+  }
+}
+
+TEST_P(Contract, AScanOfAPrefixOrBoundThatNoKeyCanHave_IsRefused) {
+  const std::string longest(4096, 'k'), longer = longest + "kk";
+  for (const ScanOptions& range :
+       {ScanOptions{.prefix = longer}, ScanOptions{.start = longer}, ScanOptions{.end = longer}}) {
+    EXPECT_EQ(outcome_of(kv().scan(range)), "key_too_large");
+    EXPECT_EQ(outcome_of(kv().for_each(range, [](const Item&) { return true; })), "key_too_large");
+    Answers<ScanResult> answers;
+    kv().async_scan(range, answers.callback());
+    EXPECT_EQ(outcome_of(answers.take(kv())), "key_too_large");
+  }
+  EXPECT_EQ(outcome_of(kv().scan({.prefix = longest})), "ok");
+  EXPECT_EQ(outcome_of(kv().list_locks({.cursor = longer})), "bad_request");
+}
+
+TEST(Defaults, AFunctionThatReadsOrWritesWithoutEnd_IsStoppedAtTheLimit) {
+  Store store = store_with_keys(0);
+  const auto steps_of = [&store](const std::function<void(Transaction&, std::string)>& step) {
+    int steps = 0;
+    const auto run = [&](Transaction& t) {
+      for (steps = 0; steps < 70'000; ++steps) step(t, "{t}" + std::to_string(steps));
+    };
+    EXPECT_EQ(outcome_of(store.transact(run)), "too_large");
+    return steps;
+  };
+  const std::string mebibyte(1 << 20, 'v');
+  EXPECT_EQ(steps_of([](Transaction& t, const std::string& key) { (void)t.get(key); }), 65'536);
+  EXPECT_EQ(steps_of([](Transaction& t, const std::string& key) { t.remove(key); }), 65'536);
+  EXPECT_EQ(
+      steps_of([&](Transaction& t, const std::string& key) { t.put(key.substr(0, 5), mebibyte); }),
+      15);
+}
+
 TEST(Defaults, ASlowTransaction_IsToldOfItsFunction) {
   Store store = store_with_keys(0);
   const auto slow = [&store](Transaction& t) {

@@ -1,6 +1,8 @@
 // A store adds at most 1.5 times its `memory_bytes` to its process. This test needs a process of
 // its own, because it measures the peak of that.
+#include <cstdlib>
 #include <fstream>
+#include <iostream>
 #include <latch>
 #include <mutex>
 #include <random>
@@ -50,6 +52,24 @@ class MemoryTest : public StoreFixture {
     for (std::thread& reader : readers) reader.join();
   }
 };
+
+TEST_F(MemoryTest, AFunctionThatUpdatesTheMostKeys_FitsTheSmallestNode) {
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+  GTEST_SKIP() << "a sanitizer takes memory of its own";
+#endif
+  if (status_bytes("RssAnon") == 0) GTEST_SKIP() << "the system does not tell the anonymous memory";
+  const auto count_all = [this] {
+    open({.data_dir = directory(), .memory_bytes = 32U << 20, .timeout = seconds{200}});
+    const auto count = [](Transaction& t) {
+      for (unsigned i = 0; i < 65'536; ++i) t.put(key(i), t.number(key(i)) + 1);
+    };
+    store().transact(count).value();
+    const std::uint64_t mebibytes = (status_bytes("VmHWM") - status_bytes("RssFile")) >> 20;
+    std::cerr << mebibytes << " MiB";
+    std::_Exit(mebibytes <= 128 ? 0 : 1);
+  };
+  EXPECT_EXIT(count_all(), testing::ExitedWithCode(0), "");  // in a child, which has its own peak
+}
 
 TEST_F(MemoryTest, BatchesAndManyReaders_TakeAtMostHalfAsMuchAgain) {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

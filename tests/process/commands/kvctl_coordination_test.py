@@ -90,7 +90,7 @@ class OnePartition(Verbs):
     def test_a_ttl_of_zero_is_refused(self):
         for words in (("put", "zero/k", "v", "--ttl", "0s"), ("txn", "put zero/k v ttl 0"),
                       ("txn", "add zero/k 1 ttl 0s")):
-            self.kvctl(*words, status=2)
+            self.kvctl(*words, status=1)
             self.assertIn("ttl", self.said)
         self.assertEqual(self.items("zero/"), {})
 

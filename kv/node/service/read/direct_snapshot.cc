@@ -80,7 +80,8 @@ const DirectReads::Snapshot::Group* DirectReads::Snapshot::enter(const Reader& r
   group.revision = view_->revision(id);
   group.last_change = view_->last_change(id).value_or(group.revision);
   reached_ = std::min(reached_, group.revision);
-  return group.revision != 0 ? &group : nullptr;
+  // A group that nothing was written to has the revision 0, as has one that the view lacks.
+  return group.revision != 0 || view_->applied(id) != 0 ? &group : nullptr;
 }
 
 /// Reads the newest item first. That read is cached, and shows whether the key has changed.

@@ -71,7 +71,9 @@ std::optional<Error> check_list_request(const LeaseListRequest& asked) {
 std::optional<Error> check_list_request(const LockListRequest& asked) {
   if (asked.prefix.size() > kCommandKeyBytesMax)
     return Error(Errc::kKeyTooLarge, "the prefix is over 4096 bytes, so no lock's name has it");
-  return check_page(asked.limit, asked.cursor.empty() || asked.cursor.starts_with(asked.prefix));
+  const bool is_name =
+      asked.cursor.size() <= kTxnEndBytesMax && asked.cursor.starts_with(asked.prefix);
+  return check_page(asked.limit, asked.cursor.empty() || is_name);
 }
 
 std::string lease_cursor_after(LeaseId id) {
