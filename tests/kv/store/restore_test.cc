@@ -62,7 +62,7 @@ TEST_F(RestoreTest, WrongInput_IsRefusedBeforeAnythingIsMade) {
   put("k", "v");
   const std::string backup = take_backup(), target = directory("new");
   EXPECT_EQ(restore({.backup = backup}).error().code, Errc::kConfiguration);
-  EXPECT_EQ(restore({.backup = backup, .data_dir = target, .replicas = 0}).error().code,
+  EXPECT_EQ(restore({.backup = backup, .data_dir = target, .replicas = 99}).error().code,
             Errc::kConfiguration);
   EXPECT_FALSE(restore({.backup = backup, .data_dir = directory()}));
   damage(backup, 100);
