@@ -53,17 +53,21 @@ class MemoryTest : public StoreFixture {
   }
 };
 
-TEST_F(MemoryTest, AFunctionThatUpdatesTheMostKeys_FitsTheSmallestNode) {
+TEST_F(MemoryTest, TheLargestWritesThatTheSmallestNodeTakes_FitIt_AndLargerOnesAreRefused) {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
   GTEST_SKIP() << "a sanitizer takes memory of its own";
 #endif
   if (status_bytes("RssAnon") == 0) GTEST_SKIP() << "the system does not tell the anonymous memory";
   const auto count_all = [this] {
     open({.data_dir = directory(), .memory_bytes = 32U << 20, .timeout = seconds{200}});
-    const auto count = [](Transaction& t) {
-      for (unsigned i = 0; i < 65'536; ++i) t.put(key(i), t.number(key(i)) + 1);
+    const auto count = [this](unsigned keys) {
+      return store().transact([keys](Transaction& t) {
+        for (unsigned i = 0; i < keys; ++i)
+          t.put(key(i), t.number(key(i)) + 1, {.ttl = seconds{999}});
+      });
     };
-    store().transact(count).value();
+    if (count(21'846).error().code != Errc::kTooLarge) std::_Exit(2);
+    for (int round = 0; round < 3; ++round) count(21'845).value();
     const std::uint64_t mebibytes = (status_bytes("VmHWM") - status_bytes("RssFile")) >> 20;
     std::cerr << mebibytes << " MiB";
     std::_Exit(mebibytes <= 128 ? 0 : 1);

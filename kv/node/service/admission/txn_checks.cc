@@ -4,6 +4,8 @@
 #include <boost/container/small_vector.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -173,6 +175,24 @@ class MemberChecks {
   std::size_t bytes_ = 0;
 };
 
+/// A write is applied whole, so one of too many parts would get a small node killed for lack of
+/// memory, and again when it replays its log. From 96 MiB on, the other limits come first.
+std::optional<Error> check_memory(std::size_t parts, const Options& limits) {
+  constexpr std::uint64_t kBytesPerPart = 512;
+  const auto most = std::max<std::size_t>(limits.memory_bytes / kBytesPerPart, 65'536);
+  if (parts <= most) return std::nullopt;
+  return Error(Errc::kTooLarge, "the write has more than " + std::to_string(most) +
+                                    " operations, conditions and ttls or leases together: split "
+                                    "it, or give the node more memory");
+}
+
+std::size_t parts_of(std::span<const TxnOp> branch) {
+  const auto expires = [](const TxnOp& op) {
+    return op.lease != 0 || op.ttl.count() != 0 || op.keep_ttl;
+  };
+  return branch.size() + static_cast<std::size_t>(std::ranges::count_if(branch, expires));
+}
+
 }  // namespace
 
 std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits) {
@@ -195,7 +215,7 @@ std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits) {
   if (auto bad = checks.branch("else", txn.otherwise)) return bad;
   if (txn.conditions.size() + operations > 1 && checks.bytes() > limits.batch_bytes_max)
     return over_limit(Errc::kTooLarge, "the transaction", limits.batch_bytes_max, "bytes");
-  return std::nullopt;
+  return check_memory(txn.conditions.size() + parts_of(txn.then) + parts_of(txn.otherwise), limits);
 }
 
 std::uint64_t bytes_stored_by(const TxnMembers& txn) {
@@ -210,11 +230,13 @@ std::uint64_t bytes_stored_by(const TxnMembers& txn) {
 }
 
 std::optional<Error> check_write_extensions(const Command& write, const Options& limits) {
-  std::size_t bytes = 0;
+  std::size_t bytes = 0, parts = write.requirements.size();
   for (const Operation& op : write.operations) {
+    parts += op.lease != 0 || op.ttl_ms != 0 ? 2 : 1;
     if (auto bad = check_lifetime(op.lease, std::chrono::milliseconds(op.ttl_ms))) return bad;
     bytes += op.key.size() + op.value.size();
   }
+  if (auto refused = check_memory(parts, limits)) return refused;
   if (write.requirements.empty()) return std::nullopt;
   if (write.requirements.size() > limits.batch_operations_max)
     return over_limit(Errc::kTooLarge, "the batch", limits.batch_operations_max, "requirements");
