@@ -18,7 +18,7 @@ namespace cairn::tools::ctl {
 inline constexpr const char* kAdviceOnLostPartitions =
     "if a partition has lost its majority for good, stop the nodes: kvctl recover goes on with "
     "what "
-    "they have, and kvctl export --data-dir DIR reads one of them";
+    "they have, and kvctl export '' --data-dir DIR reads one of them";
 
 [[nodiscard]] Setting fence_flag();
 

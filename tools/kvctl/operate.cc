@@ -65,7 +65,7 @@ int refuse_if_needed(const Context& context, std::uint64_t id) {
     if (steady_clock::now() >= until)
       return fail(kRefused, "writes would stop: without node " + std::to_string(id) + ", " + group +
                                 " has no majority, so the node is left as it is. First bring back "
-                                "the nodes that are down or drained (kvctl status), or stop it "
+                                "any node that is down or drained (kvctl status), or stop this one "
                                 "without a drain and accept the pause");
     std::this_thread::sleep_for(kLookAgain);
   }

@@ -2,6 +2,8 @@
 import contextlib
 import os
 import pathlib
+import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -242,6 +244,12 @@ class Copies(unittest.TestCase):
             says(one, "start this node with an empty directory")
             self.assertEqual(one.get("colour", "?consistency=eventual").status, 503)
             self.assertEqual(one.ask("GET", "/livez").status, 200)
+            wait_until(lambda: "refused: it belongs to another" in one.log_text(), 10, "refusals")
+            one.kill()
+            with self.subTest("nothing suggests emptying the healthy nodes"):
+                self.assertNotIn("or with an empty one", one.log_text())
+            rescue = re.search(r"kvctl (export .*?) saves its keys", one.log_text())[1]
+            self.assertEqual(cluster.kvctl(*shlex.split(rescue))[0], 0)
 
     def test_AddedNodeWasStartedWithoutAList_MemberAddNamesThat_AndTheMemberStaysReady(self):
         with Unlisted(size=1) as cluster:

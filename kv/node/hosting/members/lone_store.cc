@@ -101,9 +101,9 @@ void LoneStore::claimed(NodeNumber by, std::uint64_t cluster) {
   stopped_ = std::format(
       "node {0} counts this node as a member of cluster {1}, but {2} holds cluster {3}, which this "
       "node has bootstrapped alone, so it serves nothing. To rejoin cluster {1}, start this node "
-      "with an empty directory; kvctl export --data-dir {2} saves its keys first. To keep this "
-      "store, start it with another --peer and without --cluster, or restart it after kvctl member "
-      "remove {4} in cluster {1}",
+      "with an empty directory; kvctl export '' --data-dir {2} saves its keys first. To keep "
+      "this store, start it with another --peer and without --cluster, or restart it after kvctl "
+      "member remove {4} in cluster {1}",
       by, cluster_text(cluster), dir, cluster_text(directory_.identity().founding().cluster_id),
       runtime_.self());
   if (life_.running()) return suspension_.stop_and_reopen(stopped_, directory_.noting_stop());

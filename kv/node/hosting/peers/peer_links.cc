@@ -41,6 +41,13 @@ std::string advice_on_newcomer(const ClusterNode* node, std::string_view reason)
   return "; start it with --id " + std::to_string(node->id) + " and the members as its --cluster";
 }
 
+/// A peer that is only listed may hold the cluster's real data, so nothing suggests emptying it.
+std::string advice_on_foreigner(const ClusterNode* member) {
+  if (member == nullptr) return {};
+  return ", as a node does that was first started without --cluster; start it with its own "
+         "directory, or with an empty one and --cluster";
+}
+
 }  // namespace
 
 void PeerLinks::open(net::PeerEvents& events, std::function<net::LogPosition()> durable) {
@@ -235,8 +242,7 @@ std::vector<PeerStatus> PeerLinks::statuses() const {
     else if (peer.foreign)
       peer.trouble = "refused: it belongs to another cluster, " +
                      cluster_text(facts.foreign_cluster) +
-                     ", as a node does that was first started without --cluster; start it with its "
-                     "own directory, or with an empty one and --cluster";
+                     advice_on_foreigner(membership_.record().node(node));
     else if (!peer.up && set_)
       peer.trouble = facts.refused ? "refused: its directory is not the one that this id had"
                                    : trouble_text(set_->trouble(node)) +
