@@ -57,7 +57,7 @@ class LeaseExpiry {
   struct Search {
     raft::Index applied = 0;
     TimerSearch so_far{};
-    bool runs = false;  // a step is under way on another thread
+    bool runs = false;  // A step runs on another thread.
   };
 
   [[nodiscard]] bool needs_checkpoint(const Replica& leader, std::uint64_t now_ms);
