@@ -264,7 +264,7 @@ def main() -> int:
         if unread := unread_files(sys.argv[1]):
             sys.exit(f"no linter reads {', '.join(unread)}. A source needs a target or a place in "
                      "UNBUILT, a header a source that includes it, and a new language a linter. "
-                     "The benchmarks' targets need Google Benchmark and LMDB.")
+                     "The benchmarks' targets need Google Benchmark and their peers.")
         sources = tidied_sources(sys.argv[1], "--all" in sys.argv[3:])
         checks = {"clang-tidy": lambda: tidy(sources, int(sys.argv[2])),
                   "mutexes": lambda: check_mutexes(new_files()), **script_checks(new_files())}

@@ -19,7 +19,7 @@ packages_of() {
     foreign | slow-foreign | asan-process | tsan-process) echo git "${foreign[@]}" ;;
     lint | lint-all)
       echo git "${tidy[@]}" flake8 mypy shellcheck
-      echo libbenchmark-dev liblmdb-dev libsqlite3-dev default-jdk-headless golang-go
+      echo libbenchmark-dev liblmdb-dev librocksdb-dev libsqlite3-dev default-jdk-headless golang-go
       ;;
     asan-quick | asan-build | fuzz) echo ninja-build clang-22 libclang-rt-22-dev ;;
     long | alone) echo git clang-22 ;;
