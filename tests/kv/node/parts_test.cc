@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/command/codec/builders.h"
+#include "kv/command/requests/admin_messages.h"
 #include "kv/node/hosting/node_ticks.h"
 #include "kv/node/service/peer_dispatch.h"
 #include "kv/node/service/shutdown.h"
@@ -276,7 +277,7 @@ TEST_F(Parts, EveryKindOfPeerRequestComesToTheGate) {
       {RequestKind::kScan, encode_request(ScanRequest{kData, {}}), What::kScan},
       {RequestKind::kFinishList, encode_list_name(7), What::kScan},
       {RequestKind::kBackup, encode_request(BackupRequest{kData}), What::kBackupPiece},
-      {RequestKind::kPartitions, std::string(4, '\0'), What::kInspect},
+      {RequestKind::kPartitions, AdminCodec<PartitionsRequest>::encode({{0}}), What::kInspect},
       {RequestKind::kChange, "", What::kAdmin},
       {RequestKind::kMoveLeader, "", What::kAdmin},
       {RequestKind::kCompare, "", What::kAdmin},

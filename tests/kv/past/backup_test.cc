@@ -41,12 +41,12 @@ struct Furnished {
     EXPECT_TRUE(story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", token}})));
   }
 
-  void expect_in(Story& story, bool is_restored) const {
+  void expect_in(Story& story) const {
     EXPECT_EQ(story.get(1, "a/k", {.revision = then}), "old");
     EXPECT_EQ(story.ask(1, UsageRequest{.prefix = "a/"}).value().total.keys, 3u);
     EXPECT_EQ(story.ask(1, LeaseRequest{.id = lease}).value().keys.size(), 1u);
     const Revision newest = story.ask(1, LockRequest{.name = "lock"}).value().token;
-    EXPECT_TRUE(is_restored ? newest > token : newest == token);
+    EXPECT_GT(newest, token);
     const auto stale =
         story.finish(story.world.put(1, "fenced", "v", {.fence = Fence{"lock", newest - 1}}));
     EXPECT_TRUE(!stale && stale.error().code == Errc::kStaleToken);
@@ -69,7 +69,7 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   restore_alone(fresh, backup);
   EXPECT_TRUE(verify_directory(fresh.world.disk(1), "node").value().findings.empty());
   ASSERT_TRUE(fresh.up());
-  furnished.expect_in(fresh, /*is_restored=*/true);
+  furnished.expect_in(fresh);
 }
 
 TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
@@ -143,7 +143,7 @@ TEST(StoppedNodeAtLevel3, IsVerifiedDumpedAndRecovered) {
   story.world.forget_leaders();
   ASSERT_TRUE(story.world.start(1));
   ASSERT_TRUE(story.ready());
-  furnished.expect_in(story, /*is_restored=*/false);
+  furnished.expect_in(story);
 }
 
 }  // namespace
