@@ -106,13 +106,16 @@ class Standbys(unittest.TestCase):
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.move_in("1", 1000)
         self.move_in("2", 5_000_000)
-        for working, refused in ("12", "21"):
+        # The second time, the refused copy has members of its own, which never joined.
+        for working, refused, causes in (
+                ("1", "2", ["node 1 counts this node as a member"]),
+                ("2", "1", ["node 2 at 127.0.0.1:", "belongs to another cluster"])):
             self.start(working)
             self.working_copy()
             self.start(refused)
             self.assertEqual(self.copies.pop(refused).wait(60), 1)
-            self.await_report(refused, f"node {working} at 127.0.0.1:")
-            self.await_report(refused, "belongs to another cluster")
+            for cause in causes:
+                self.await_report(refused, cause)
             self.copies[working].kill()
             self.copies.pop(working).wait()
         self.assertEqual([self.numbers(name)[0] for name in "12"], [1001, 5_000_001])

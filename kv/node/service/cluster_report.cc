@@ -243,7 +243,8 @@ ClusterView report_cluster(const Services& parts) {
   view.change_under_way = (record.epoch != 0 && !record.settled()) || parts.admin.awaits_record();
   view.replicas = record.replicas;
   std::set<NodeNumber> ids{parts.runtime.self()};
-  for (const auto& [peer, facts] : parts.links.all()) ids.insert(peer);
+  if (!parts.lone_store.is_lone())  // Such a store dials the listed nodes, which are no members.
+    for (const auto& [peer, facts] : parts.links.all()) ids.insert(peer);
   for (const ClusterNode& node : record.nodes) ids.insert(node.id);
   for (const NodeNumber node : ids) view.nodes.push_back(node_view(parts, node));
   for (std::uint32_t p = 0; p < parts.routes.partitions(); ++p) {

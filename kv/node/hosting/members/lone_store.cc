@@ -107,7 +107,7 @@ void LoneStore::claimed(NodeNumber by, std::uint64_t cluster) {
       by, cluster_text(cluster), dir, cluster_text(directory_.identity().founding().cluster_id),
       runtime_.self());
   if (life_.running()) return suspension_.stop_and_reopen(stopped_, directory_.noting_stop());
-  life_.suspend(stopped_);
+  life_.displace(stopped_);
   runtime_.log(LogLine::Level::kError, stopped_);
   stop_listening();
 }

@@ -41,6 +41,8 @@ class LoneStore {
   /// Calls `done` when the node has listened long enough, or has been called.
   void await(Micros deadline, Callback<void> done);
 
+  /// Says whether the store has never had another member.
+  [[nodiscard]] bool is_lone() const;
   /// Tells operators why the node does not serve. It is empty if this part is not the cause.
   [[nodiscard]] std::string reason() const;
   [[nodiscard]] std::optional<NodeWarning> missing_list_warning() const;
@@ -50,8 +52,6 @@ class LoneStore {
     Callback<void> done;
   };
 
-  /// Says whether the store has never had another member.
-  [[nodiscard]] bool is_lone() const;
   /// Handles a founded peer whose cluster counts this node as a member.
   void claimed(NodeNumber by, std::uint64_t cluster);
   void answered(NodeNumber peer);

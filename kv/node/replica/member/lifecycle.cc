@@ -48,7 +48,9 @@ std::optional<Error> refuse_changes(const Lifecycle& life, const Membership& mem
   if (life.stop_requested()) return Error(Errc::kShuttingDown, "this node is stopping");
   if (life.lacks_room())
     return no_disk_space(std::string(kShortage) + "; writes are taken again when that is over");
-  if (!life.suspension().empty()) return no_leader("this node is suspended: " + life.suspension());
+  if (!life.suspension().empty())
+    return no_leader("this node is suspended: " + life.suspension())
+        .because(life.displaced() ? ErrorReason::kRemoved : ErrorReason::kNone);
   if (life.joining() || life.listens())
     return no_leader("this node is joining or rejoining its cluster: see /readyz");
   if (membership.has_left()) return removed_for_good();

@@ -50,6 +50,11 @@ class Lifecycle {
 
   /// Notes why a node that belongs to a cluster does not begin to run.
   void suspend(std::string why) { suspension_ = std::move(why); }
+  /// Suspends a store whose address belongs to a member of another cluster, until it is restarted.
+  void displace(std::string why) {
+    suspend(std::move(why));
+    displaced_ = true;
+  }
   /// While it listens for old peers, a node serves nothing (kv/node/hosting/members/lone_store.h).
   void set_listening(bool listens) { listens_ = listens; }
   void set_log_full(bool full);
@@ -77,6 +82,7 @@ class Lifecycle {
   [[nodiscard]] bool works() const { return running() && !withdrawn(); }
   [[nodiscard]] bool serves_reads() const { return running() && !failed() && !listens_; }
   [[nodiscard]] bool listens() const { return listens_; }
+  [[nodiscard]] bool displaced() const { return displaced_; }
   /// Says whether the node has failed or stopped. No callback may touch the replicas then.
   [[nodiscard]] bool ended() const { return failed() || stopped(); }
   /// Returns why the node was faulted, or an empty string.
@@ -92,6 +98,7 @@ class Lifecycle {
   std::string fault_reason_;
   std::string suspension_;
   bool listens_ = false;
+  bool displaced_ = false;
   bool reported_ = false;
   Observer* observer_ = nullptr;
 };
