@@ -110,7 +110,9 @@ enum class ErrorReason : std::uint8_t {
   kCompressedFile,  // the file may be a backup, but must be uncompressed first
   kMergeBacklog,    // kOverloaded: writes outrun compactions, the log or other background work
   kStopped,         // the store, client or snapshot that was called has ended, so no retry helps
-  kRemoved,         // kNoLeader: this store was removed from its cluster, so no retry helps
+  /// kNoLeader: this store was removed from its cluster, or was founded alone where another cluster
+  /// has a member. No retry helps.
+  kRemoved,
 };
 
 struct Error;
