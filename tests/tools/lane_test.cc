@@ -152,7 +152,7 @@ TEST(Lane, Duration_NothingBeginsAfterItsEnd) {
   EXPECT_TRUE(lane.spent(kStart + seconds(1)));
 }
 
-TEST(Lane, Duration_LateAnswer_StretchesNeitherRunNorGap) {
+TEST(Lane, Duration_LateAnswer_CountsInNeitherRunNorRateNorGap) {
   const Work work;
   Phase phase;
   phase.duration = seconds(1);
@@ -162,7 +162,7 @@ TEST(Lane, Duration_LateAnswer_StretchesNeitherRunNorGap) {
   lane.ended(*quick, {}, kStart + milliseconds(400));
   lane.ended(*hung, {}, kStart + seconds(6));
   EXPECT_DOUBLE_EQ(lane.tally().seconds(), 1);
-  EXPECT_DOUBLE_EQ(lane.tally().per_second(), 2);
+  EXPECT_DOUBLE_EQ(lane.tally().per_second(), 1);
   EXPECT_EQ(lane.tally().longest_write_gap().length, milliseconds(600));
   EXPECT_EQ(lane.tally().latency.max(), 6'000'000'000u);
 }

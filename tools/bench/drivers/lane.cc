@@ -330,6 +330,7 @@ void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   tally_.by_kind[static_cast<std::size_t>(operation.kind)].record(latency);
   tally_.backlog.record(operation.due - start_, now - operation.due);
   tally_.series.succeeded(now - start_, latency, write);
+  if (within_run(now) < now) ++tally_.late;
   if (write) tally_.writes.acknowledged(within_run(now) - start_);
   if (write && fill_) give_up_ = now + kFillTimeouts * work_.timeout;
   puts_.store(tally_.of(Kind::kPut).count(), std::memory_order_relaxed);

@@ -13,6 +13,7 @@ bool is_overload(const std::string& code) {
 void Tally::merge(const Tally& other) {
   operations += other.operations;
   errors += other.errors;
+  late += other.late;
   absent += other.absent;
   items += other.items;
   conflicts += other.conflicts;
@@ -42,7 +43,7 @@ double Tally::seconds() const {
 
 double Tally::per_second() const {
   const double span = seconds();
-  return span > 0 ? static_cast<double>(operations - errors) / span : 0;
+  return span > 0 ? static_cast<double>(operations - errors - late) / span : 0;
 }
 
 double Tally::in_flight() const {

@@ -33,6 +33,7 @@ struct AppliedLoad {
 struct Tally {
   std::uint64_t operations = 0;  // ended, well or ill
   std::uint64_t errors = 0;
+  std::uint64_t late = 0;       // ended well, but after the end of a closed loop
   std::uint64_t absent = 0;     // gets of keys that are not there
   std::uint64_t items = 0;      // that scans returned
   std::uint64_t conflicts = 0;  // attempts of transactions whose conditions did not hold
@@ -58,7 +59,7 @@ struct Tally {
 
   void merge(const Tally& other);
   [[nodiscard]] double seconds() const;
-  [[nodiscard]] double per_second() const;  // operations that ended well
+  [[nodiscard]] double per_second() const;  // operations that ended well within seconds()
   /// Returns the mean number of operations that were sent and not answered yet (Little's law).
   [[nodiscard]] double in_flight() const;
   /// The ramp's rule: says whether all that was due was sent, and 95 % of this rate succeeded.
