@@ -245,8 +245,9 @@ int run_verb(const Verb& verb, const std::vector<std::string>& words) {
   if (auto error = settings.load(words, Settings::process_environment(), value)) {
     return fail(verb.usage_status, *error);
   }
-  for (const std::string& unread :
-       unread_variables(process_variables(), settings.variables(), true))
+  std::vector<std::string> known = Settings(common_settings()).variables();  // also hidden ones
+  known.append_range(settings.variables());
+  for (const std::string& unread : unread_variables(process_variables(), known, true))
     say("warning: " + unread);
   if (settings.on("help")) return print(verb_help(verb)) ? kDone : kRefused;
   if (auto error = empty_flag(verb, settings)) return fail(verb.usage_status, *error);

@@ -112,7 +112,7 @@ void tell_of_members() {
   say("restore all members before you start any; if the others already run, start a late member "
       "with no data instead");
   say("every member must start once, or be removed: until then the cluster may refuse "
-      "transactions, ttls and locks, and ship no changes");
+      "keep_ttl");
 }
 
 int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {

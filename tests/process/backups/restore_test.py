@@ -9,6 +9,7 @@ import sys
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 from cluster import Cluster, wait_until
 from events import Watch
@@ -227,6 +228,12 @@ class Restore(unittest.TestCase):
             subprocess.run(["gzip", self.back_up(cluster, "shipped/a.cairn")], check=True)
             for command in (["verify", folder], ["restore", folder, "--data-dir", folder + "2"]):
                 self.assertIn("unpack any compressed files", cluster.kvctl(*command)[2])
+
+    def test_a_restore_does_not_call_the_token_variable_unknown(self):
+        with Cluster(1) as old, self.unstarted(1) as new:
+            file = self.back_up(old)
+            with mock.patch.dict(os.environ, CAIRN_TOKEN="for-other-commands"):
+                self.assertNotIn("sets nothing", self.restore(new, new.nodes[0], file)[1])
 
     def test_a_majority_says_that_the_last_member_must_start_too(self):
         with Cluster(1) as old, self.unstarted(3) as new:
