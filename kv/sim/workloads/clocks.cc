@@ -1,6 +1,7 @@
 // Clients of a cluster whose wall clocks are wrong by up to a year. The short retention windows
 // must last as configured, in true time. A read by time must be right or refused. A minority of
 // wrong clocks, or a brief jump, must change neither revisions nor the backup schedule.
+#include "kv/node/hosting/runtime/lease_pace.h"
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
@@ -62,6 +63,13 @@ class ClockWorkload final : public Workload {
       end = std::min<raft::Index>(end, log->second.size());
     return first.commit_at_begin != 0 && term(first.commit_at_begin) == term(end);
   }
+  /// Says whether a window that began with `first` must still last at the end of `last`. A store
+  /// that counts its closed time believes the date at which it is opened, even a wrong one.
+  [[nodiscard]] bool must_last(Time length, const Span& first, const Span& last) const {
+    const bool may_have_aged = counts_closed_time(scene().world.options_of(last.node)) &&
+                               !plan().dates_hold() && !has_one_term(first, last);
+    return last.end - first.begin < length && !may_have_aged;
+  }
   CallPtr<PutResult> send(const Actor& actor, const Keyed& write) {
     return world().put(actor.at, write.key, write.value,
                        {.idempotency_key = write.value, .timeout = plan().timeout});
@@ -86,7 +94,7 @@ class ClockWorkload final : public Workload {
     const auto then = [this, &actor, write](const Span& span, const Result<PutResult>& result) {
       if (!result) return rest(actor);
       reached(result->replayed ? "clock-repeats-replayed" : "clock-keys-expired");
-      if (span.end - write.span.begin < window() && result->revision != write.revision)
+      if (must_last(window(), write.span, span) && result->revision != write.revision)
         fail(span, "was executed again within the window of its idempotency key");
       const Time waited = span.begin - write.span.end;
       if (result->replayed && waited > window() + seconds{1} && has_one_term(write.span, span))
@@ -105,7 +113,7 @@ class ClockWorkload final : public Workload {
       if (result && result->item.value_or(Item()).value != write.value)
         fail(span, "does not show the write of that revision");
       if (refused_with(result, Errc::kCompacted) &&
-          span.end - write.span.begin < plan().options.history)
+          must_last(plan().options.history, write.span, span))
         fail(span, "is refused within the window of the history");
     };
     const ReadOptions options{.timeout = plan().timeout, .revision = write.revision};

@@ -1,10 +1,12 @@
 // Programs that keep a Watch or a Follower while another one writes. A watch hands out each change
 // once and in order, even if its waits are cancelled or it is resumed at another node. A follower's
 // state is the cluster's at its revision, and after sync() has every write that was answered
-// before. Neither ends because nodes fail, nor calls back after cancel().
+// before. Neither ends because nodes fail, unless its own is removed, nor calls back after
+// cancel().
 #include <algorithm>
 
 #include "kv/sim/workloads/library.h"
+#include "kv/sim/world/roster.h"
 
 namespace cairn::kv::sim {
 namespace {
@@ -117,6 +119,8 @@ class LibraryWatcherWorkload final : public LibraryWorkload {
   /// Judges the error of a watch or a follower that no call was waiting for.
   void ended_by_itself(const Subscription& own, const Error& error) {
     if (error == Errc::kCompacted || (blames_disk(error) && !plan().calm)) return;
+    const bool is_member = newest_record(world()).node(own.call->span.node) != nullptr;
+    if (error.reason == ErrorReason::kRemoved && !is_member) return;
     fail(own.call->span, "has ended by " + in_ms(world().now()) + " with " + error.message());
   }
 
