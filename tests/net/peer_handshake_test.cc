@@ -173,7 +173,7 @@ TEST_F(Handshake, HigherStranger_OfAnotherClusterOrAskingAnUnfoundedNode_SeesWho
   EXPECT_EQ(foreign.events.refusals[2], (PeerRefusal{Verdict::kBusy, 0, 0}));
   node(2).peers.set_cluster_id(7);
   run(2000);
-  EXPECT_EQ(foreign.events.refusals[2], (PeerRefusal{Verdict::kForeignCluster, 7, 0}));
+  EXPECT_EQ(foreign.events.refusals[2], (PeerRefusal{Verdict::kUnknownNode, 7, 0}));
 }
 
 /// Each lists the other, but they belong to two clusters.
