@@ -1,7 +1,6 @@
 // A store in somebody else's program: its signals, its children, its descriptors, its disk and its
 // processor.
 #include <fcntl.h>
-#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/resource.h>
@@ -240,14 +239,20 @@ TEST_F(StoreProcessTest, ForkedChild_IsRefusedAtOnce_EndsAndHarmsNobody) {
   EXPECT_TRUE(static_cluster->restart(1)) << "its directory is still there";
 }
 
-/// Scans the static store when it is destroyed, and ends the process if a value is wrong.
+/// Scans the static store when it is destroyed. It ends the process if a value is wrong, or if the
+/// scan has written to memory that was freed before.
 struct LastScan {
   static constexpr int kItems = 300;
   static std::string value_of(const std::string& key) { return std::string(2048, key.back()); }
   static void scan() {
     const auto is_right = [](const Item& item) { return item.value == value_of(item.key); };
+    std::vector<std::string> reused;
+    reused.reserve(4096);
+    while (reused.size() < 4096) reused.emplace_back(16 + reused.size() / 2, '\0');
     const auto seen = static_store->for_each({}, is_right);
     if (!seen || *seen != kItems) ::_exit(1);
+    for (const std::string& block : reused)
+      if (block.find_first_not_of('\0') != std::string::npos) ::_exit(3);
   }
   ~LastScan() { scan(); }
 };
@@ -261,7 +266,6 @@ TEST_F(StoreProcessTest, Scans_WorkInExitHandlersAndInDestructorsOfThreadLocals)
     for (int i = 0; i < LastScan::kItems; ++i)
       batch.put(std::to_string(i), LastScan::value_of(std::to_string(i)));
     if (!static_store->write(batch) || !static_store->compact()) ::_exit(2);
-    ::mallopt(M_PERTURB, 0x5A);  // so that freed memory does not look right
     std::thread([] {
       thread_local const LastScan last;
       LastScan::scan();
