@@ -1,6 +1,7 @@
 // Linearizable reads without the log (dissertation 6.4). A round is one exchange of heartbeats,
 // minted after the reads that share it arrived; a quorum's answers to it, or to a later one, prove
-// that no newer leader had been elected when they arrived. Followers ask for the index only.
+// that no newer leader had been elected when they arrived. Followers ask for the index only, and
+// need no round if they are a quorum with the leader.
 #include <algorithm>
 #include <utility>
 
@@ -195,8 +196,14 @@ void Core::Impl::on_read_request(const Message& message, const ReadIndexRequest&
   peer.last_active = now_;
   peer.quiet = false;  // who asks is awake
   ++reads_pending_;
-  const std::uint64_t patience = read_patience();
-  reads_.push_back(WaitingRead{request.request, message.from, now_ + patience});
+  const WaitingRead read{request.request, message.from, now_ + read_patience()};
+  // The question left after its reads had arrived, and has this term. So it confirms this leader as
+  // its sender's answer to a heartbeat would.
+  const auto confirms = [&](NodeId id) { return id == id_ || id == message.from; };
+  const bool is_confirmed = quorum_present(config_, confirms);
+  const bool knows_commit = commit_ >= own_first_;
+  if (is_confirmed && knows_commit) return answer_read(read, commit_);
+  reads_.push_back(read);
 }
 
 void Core::Impl::on_read_reply(const Message& message, const ReadIndexReply& reply) {

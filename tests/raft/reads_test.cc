@@ -1,6 +1,9 @@
 // ReadIndex (dissertation 6.4; hazards Q1-Q4, Q6).
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <utility>
+
 #include "tests/raft/cluster.h"
 
 namespace cairn::raft::test {
@@ -124,6 +127,45 @@ TEST_F(RaftReads, FollowersBurst_AsksOnce) {
   EXPECT_EQ(in_flight("read?"), 1u);
   world.settle();
   EXPECT_EQ(answered(2).size(), 50u);
+}
+
+/// Says whether the leader answers a member's question without hearing from anybody else.
+bool is_answered_at_once(Cluster& world, NodeId asker) {
+  world.network.clear();
+  EXPECT_EQ(world.read(asker, 1), ReadOutcome::kAccepted);
+  EXPECT_EQ(world.network.size(), 1U);
+  world.deliver(Packet(std::exchange(world.network, {}).front()));
+  return std::ranges::any_of(world.network, [](const Packet& packet) {
+    return std::holds_alternative<ReadIndexReply>(packet.message.body);
+  });
+}
+
+TEST_F(RaftReads, Question_OfAMemberThatIsAQuorumWithTheLeader_NeedsNoRound) {
+  for (const int voters : {2, 3, 4, 5}) {
+    Cluster cluster(voters, 1);
+    ASSERT_EQ(cluster.elect(1), 1U);
+    EXPECT_FALSE(is_answered_at_once(cluster, voters + 1)) << "a learner confirms nothing";
+    EXPECT_EQ(is_answered_at_once(cluster, 2), voters <= 3) << voters;
+  }
+}
+
+TEST_F(RaftReads, Question_InAJointConfiguration_MustConfirmBothQuorums) {
+  Cluster cluster(3, 1);
+  ASSERT_EQ(cluster.elect(1), 1U);
+  ASSERT_EQ(cluster.change(1, {{1, 3, 4}, {}, {}}).outcome, ChangeOutcome::kAccepted);
+  EXPECT_FALSE(is_answered_at_once(cluster, 2));
+  EXPECT_FALSE(is_answered_at_once(cluster, 4));
+  EXPECT_TRUE(is_answered_at_once(cluster, 3));
+}
+
+TEST_F(RaftReads, Question_BeforeTheNoopIsCommitted_Waits) {
+  world.campaign(1);
+  while (world.core(2).status().leader != 1) {
+    const Packet packet = world.network.front();
+    world.network.pop_front();
+    world.deliver(packet);
+  }
+  EXPECT_FALSE(is_answered_at_once(world, 2));
 }
 
 TEST_F(RaftReads, FirstMoments_WaitForTheNoop) {

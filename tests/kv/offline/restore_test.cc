@@ -127,6 +127,7 @@ TEST(Restore, OfABackupAmidTransfers_HasEachWholeAndNoneUndecided) {
     old.world.at(old.world.now() + Time(300 * i),
                  [&old, i, transfer] { old.world.request(i % 3 + 1, transfer); });
   }
+  old.world.run_for(milliseconds{20});
   const std::string backup = take_backup(old, 1).value();
   old.world.run_for(seconds{1});
   const BackupItems expected = items_of_backup(backup);

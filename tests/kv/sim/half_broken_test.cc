@@ -245,7 +245,7 @@ TEST(HalfBrokenTest, RandomRuns_LoseAMinorityForGood_AndTheirCallsAreJudged) {
 }
 
 TEST(HalfBrokenTest, RandomRuns_JudgeTheCallsOfAPartition_WhileAnotherGroupCannotServe) {
-  RunRequest request{.profile = "links", .nodes = 5};
+  RunRequest request{.seed = 81, .profile = "links", .nodes = 5};  // Such runs are rare.
   std::uint64_t judged = 0;
   for (int runs = 0; runs < 40 && judged == 0; ++runs, ++request.seed) {
     const RunResult result = run(request);

@@ -251,6 +251,7 @@ TEST(Spanning, AWatcherThatKeepsUp_NeedsNoEventsOfOtherKeys) {
 TEST(Spanning, AtRest_ListsAndWatchersWriteNothing) {
   Bank bank(1, 3, 8);
   ASSERT_TRUE(bank.open() && bank.ask(1, bank.transfer()));
+  bank.world.run_for(seconds{1});  // The transfer's last entries follow its answer.
   const WatchOptions watch = bank.begin(1, {.prefix = "bank/"});
   bank.world.run_for(seconds{120});
   const std::uint64_t changes = bank.disk_changes();
