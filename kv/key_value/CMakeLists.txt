@@ -2,7 +2,7 @@
 cairn_library(kv_key_value
   attempt.cc
   backup.cc
-  follower.cc
+  direct_snapshot.cc follower.cc
   get_many.cc
   held_lease.cc
   key_value.cc

@@ -1,4 +1,5 @@
 // get_many(), which reads the present by a transaction of gets, and a past revision key by key.
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -36,11 +37,17 @@ FoundItems items_of(std::vector<TxnOpResult>& gets) {
 
 Result<FoundItems> KeyValue::get_many(const std::vector<std::string>& keys,
                                       ReadOptions options) const {
-  if (!keys.empty() && options.revision == 0 && !options.fence && !options.timeout.over())
-    if (const auto snapshot = driver_->try_snapshot())
-      if (auto gets = snapshot->read(gets_of(keys))) return items_of(*gets);
+  KeyValue kv = calls::inner_of(*this);
+  const bool is_plain =
+      !keys.empty() && options.revision == 0 && !options.fence && !options.timeout.over();
+  if (const auto snapshot = is_plain ? kv.driver()->try_snapshot() : nullptr) {
+    const calls::Micros time = options.timeout.or_else(driver_->timeout());
+    const calls::Micros deadline = driver_->now() + time;
+    if (auto gets = snapshot->read_first(kv, gets_of(keys), time)) return items_of(*gets);
+    options.timeout = std::max<calls::Micros>(deadline - driver_->now(), time / 2);
+  }
   return calls::wait_for<FoundItems>(*driver_, [&](Callback<FoundItems>&& done) {
-    calls::inner_of(*this).async_get_many(keys, std::move(options), std::move(done));
+    kv.async_get_many(keys, std::move(options), std::move(done));
   });
 }
 

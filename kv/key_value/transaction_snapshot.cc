@@ -11,12 +11,14 @@ namespace cairn::kv {
 /// Answers `wanted_` from the run's snapshot. Returns false if a request must do that, and then the
 /// rest of the run has no snapshot.
 bool Transaction::Run::read_directly() {
-  if (attempt_.guards().empty() && pin_.revision == 0 && !options_.fence)
-    snapshot_ = driver_.try_snapshot();
+  const bool is_first = attempt_.guards().empty() && pin_.revision == 0 && !options_.fence;
+  if (is_first) snapshot_ = driver_.try_snapshot();
   if (!snapshot_) return false;
   std::optional<Results> results;
-  if (!options_.stop.stop_requested() && driver_.now() < deadline_)
-    results = snapshot_->read(wanted_);
+  if (const calls::Micros left = deadline_ - driver_.now();
+      !options_.stop.stop_requested() && left.count() > 0)
+    results = is_first ? snapshot_->read_first(kv_, wanted_, left, options_.stop)
+                       : snapshot_->read(wanted_);
   if (results && snapshot_->met_changes()) results = read_newer_snapshot(std::move(*results));
   std::size_t listed = attempt_.listed();
   if (results)
@@ -36,8 +38,8 @@ bool Transaction::Run::read_directly() {
 std::optional<Transaction::Run::Results> Transaction::Run::read_newer_snapshot(Results old) {
   if (outdated_ || attempt_.guards().empty()) return old;
   if (fetches_ >= kFetchesBeforePin && (!has_written_ || unpins_++ >= kUnpinsMax)) return old;
-  std::shared_ptr<DirectSnapshot> newer = driver_.try_snapshot();
-  std::optional<Results> again = newer ? newer->read(attempt_.reads()) : std::nullopt;
+  std::shared_ptr<DirectSnapshot> newer = snapshot_->newer();
+  std::optional<Results> again = newer->read(attempt_.reads());
   if (!again) return std::nullopt;
   outdated_ = !attempt_.has_seen(std::move(*again));
   if (outdated_) return old;

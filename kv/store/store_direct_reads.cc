@@ -20,25 +20,49 @@ namespace {
 /// The metrics count a snapshot as one transaction, which ends with its first answer.
 class HostSnapshot final : public DirectSnapshot {
  public:
-  HostSnapshot(Host& host, const Caller& who, CallMetrics::Call call)
-      : host_(host), snapshot_(host.direct_reads(), who), call_(call) {}
+  explicit HostSnapshot(const Store::Impl& store)
+      : store_(store),
+        snapshot_(store.host->direct_reads(), store.who),
+        call_(store.begin_call(Request(Txn()))) {}
 
   std::optional<std::vector<TxnOpResult>> read(const std::vector<TxnOp>& reads) override {
-    std::size_t bytes = 0;
-    for (const TxnOp& one : reads) bytes += one.key.size() + one.start.size() + one.end.size();
-    const Options& limits = host_.options();
-    if (reads.size() > limits.batch_operations_max || bytes > limits.batch_bytes_max)
-      return std::nullopt;
-    auto results = host_.read_directly([&] { return snapshot_.read(reads); });
+    if (!is_within_limits(reads)) return std::nullopt;
+    auto results = store_.host->read_directly([&] { return snapshot_.read(reads); });
     if (results) std::exchange(call_, {}).end();
     return results;
   }
   bool met_changes() const override { return snapshot_.met_changes(); }
   std::optional<Revision> revision() const override { return snapshot_.revision(); }
+  std::shared_ptr<DirectSnapshot> newer() const override {
+    auto later = std::make_shared<HostSnapshot>(store_);
+    later->snapshot_.confirm(snapshot_.confirmed());
+    return later;
+  }
 
  private:
-  Host& host_;
+  [[nodiscard]] bool is_within_limits(const std::vector<TxnOp>& reads) const {
+    std::size_t bytes = 0;
+    for (const TxnOp& one : reads) bytes += one.key.size() + one.start.size() + one.end.size();
+    const Options& limits = store_.host->options();
+    return reads.size() <= limits.batch_operations_max && bytes <= limits.batch_bytes_max;
+  }
+
+  bool plan_read_index(const std::vector<TxnOp>& reads) override {
+    if (!is_within_limits(reads)) return false;
+    plan_ = store_.host->read_directly([&] { return snapshot_.plan(reads); });
+    return plan_.has_value();
+  }
+  void await_read_index(std::chrono::microseconds time, Callback<bool> done) const override {
+    const raft::GroupId group = plan_.value_or(DirectReads::GetPlan()).group;
+    store_.async<bool>(Committed::kNo, std::move(done), [=](Node& node, Callback<bool> answer) {
+      node.await_read_index(group, time, std::move(answer));
+    });
+  }
+  void note_read_index() override { snapshot_.confirm(plan_); }
+
+  const Store::Impl& store_;
   DirectReads::Snapshot snapshot_;
+  std::optional<DirectReads::GetPlan> plan_;
   CallMetrics::Call call_;
 };
 
@@ -64,7 +88,7 @@ std::optional<ScanResult> Store::Impl::try_scan(const ScanOptions& options) {
 
 std::shared_ptr<DirectSnapshot> Store::Impl::try_snapshot() {
   if (is_sampled()) return nullptr;
-  return std::make_shared<HostSnapshot>(*host, who, begin_call(Request(Txn())));
+  return std::make_shared<HostSnapshot>(*this);
 }
 
 std::shared_ptr<RevocableView> Store::Impl::try_view(const ReadOptions& options) {

@@ -41,7 +41,8 @@ TEST_P(Contract, Transact_NeverSeesTwoMoments) {
     if (++runs == 1) kv().write(WriteBatch().put(key("a"), "2").put(key("b"), "2")).value();
     EXPECT_EQ(t.number(key("b")), a);
   });
-  EXPECT_EQ(result.value().attempts, 2u);
+  // A store reads its own snapshot, and the others notice the change.
+  EXPECT_EQ(result.value().attempts, GetParam() == "Store" ? 1u : 2u);
 }
 
 TEST_P(Contract, Transact_ThatOnlyReads_OutlastsAWriterWhoChangesEverything) {

@@ -4,6 +4,7 @@
 #include <thread>
 #include <vector>
 
+#include "cairn/kv/test_cluster.h"
 #include "tests/kv/store/threads.h"
 
 namespace cairn::kv {
@@ -59,6 +60,41 @@ TEST_F(DirectTransactionsTest, Reads_NeedNoTaskOfTheLoop) {
     const auto add_up = [&](Transaction& t) -> Result<std::int64_t> { return sum_of(t, keys); };
     EXPECT_EQ(store().try_transact(add_up).value(), 100);
   }
+}
+
+TEST_F(DirectTransactionsTest, Member_NeedsTheLoopOnlyForItsFirstRead_AndSeesEveryAnsweredWrite) {
+  auto cluster = TestCluster::start(3, [](Options& o) { o.timeout = seconds{60}; }).value();
+  cluster.node(1).wait_for_replicas(3).value();
+  const std::vector<std::string> keys{"k/a", "k/b", "k/c"};
+  for (std::int64_t round = 1; round <= 60; ++round) {
+    WriteBatch all;
+    for (const std::string& key : keys) all.put(key, std::to_string(round));
+    cluster.node(1 + round % 3).write(all).value();
+    Store& member = cluster.node(1 + round / 3 % 3);
+    if (round % 2 == 0) {
+      ASSERT_EQ(value(member.get_many(keys).value().back()), std::to_string(round));
+    }
+    const double before = metric_of(member, "cairn_direct_reads_total");
+    const auto add_up = [&](Transaction& t) -> Result<std::int64_t> {
+      return sum_of(t, keys) + std::ssize(t.list("k/"));
+    };
+    ASSERT_EQ(member.try_transact(add_up).value(), 3 * round + 3);
+    EXPECT_EQ(metric_of(member, "cairn_direct_reads_total") - before, 4);
+  }
+}
+
+TEST_F(DirectTransactionsTest, Member_WithoutAMajority_ReadsNothing) {
+  auto cluster = TestCluster::start(3).value();
+  cluster.node(1).wait_for_replicas(3).value();
+  cluster.node(1).put("k", "v").value();
+  cluster.stop(2);
+  cluster.stop(3);
+  const auto read = [](Transaction& t) {
+    (void)t.get("k");
+    ADD_FAILURE() << "the read has returned";
+  };
+  EXPECT_TRUE(cluster.node(1).transact(read, {.timeout = milliseconds{600}}).has_error());
+  EXPECT_TRUE(cluster.node(1).get_many({"k"}, {.timeout = milliseconds{600}}).has_error());
 }
 
 TEST_F(DirectTransactionsTest, Reader_KeepsItsSnapshot_AndNamesItsRevision) {

@@ -22,12 +22,40 @@ std::size_t direct_answer_bytes(const TxnOpResult& result) {
   return bytes;
 }
 
+ScanOptions direct_scan_of(const TxnOp& list) {
+  return {.prefix = list.key, .start = list.start, .end = list.end, .limit = list.limit};
+}
+
 }  // namespace
 
 DirectReads::Snapshot::~Snapshot() {
   if (!place_ || reads_.made_here_.elsewhere()) return;
   const std::lock_guard lock(reads_.mutex_);
   reads_.views_.erase(*place_);
+}
+
+std::optional<DirectReads::GetPlan> DirectReads::Snapshot::plan(
+    const std::vector<TxnOp>& operations) const {
+  const Reader reader(reads_, who_);
+  if (place_ || reader.source() == nullptr) return std::nullopt;
+  const PartitionMap& map = reader.source()->map;
+  raft::GroupId group = kMetadataGroup;
+  const auto joins = [&group](raft::GroupId id) {
+    const raft::GroupId earlier = std::exchange(group, id);
+    return earlier == kMetadataGroup || earlier == id;
+  };
+  const auto lies_in_group = [&](const TxnOp& one) {
+    if (one.kind == TxnOp::Kind::kGet)
+      return reader.may_get(one.key) && joins(map.group_of(one.key));
+    const ScanOptions scan = direct_scan_of(one);
+    return reader.may_list(scan, range_of(one)) &&
+           std::ranges::all_of(groups_of_scan(scan, map), joins);
+  };
+  if (!std::ranges::all_of(operations, lies_in_group)) return std::nullopt;
+  const ReadPermit* const permit = group != kMetadataGroup ? reader.permit(group) : nullptr;
+  const auto grant = permit != nullptr ? permit->grant({.eventual = true}) : std::nullopt;
+  if (!grant) return std::nullopt;
+  return GetPlan{reader.version(), group, *grant, reader.begun(), true};
 }
 
 std::optional<std::vector<TxnOpResult>> DirectReads::Snapshot::read(
@@ -58,6 +86,8 @@ bool DirectReads::Snapshot::take_view(const Reader& reader) {
   for (raft::GroupId id = kMetadataGroup + 1; id < groups_.size(); ++id) {
     if (const ReadPermit* const permit = reader.permit(id))
       groups_[id].grant = permit->grant(linearizable);
+    if (confirmed_ && confirmed_->group == id && confirmed_->source == reader.version())
+      groups_[id].grant = confirmed_->grant;
     has_grants = has_grants || groups_[id].grant;
   }
   if (!has_grants) return false;
@@ -109,10 +139,7 @@ bool DirectReads::Snapshot::get(const Reader& reader, const TxnOp& operation, Tx
 bool DirectReads::Snapshot::list(const Reader& reader, const TxnOp& operation,
                                  TxnOpResult& result) {
   const ReadSource& source = *reader.source();
-  const ScanOptions options{.prefix = operation.key,
-                            .start = operation.start,
-                            .end = operation.end,
-                            .limit = operation.limit};
+  const ScanOptions options = direct_scan_of(operation);
   const KeyRange range = range_of(operation);
   if (std::max({options.prefix.size(), options.start.size(), options.end.size()}) >
           source.key_bytes_max ||

@@ -1,8 +1,9 @@
 // The direct reads (direct_reads.h) of a transaction: linearizable gets and lists from one view.
 //
 // All groups share one engine, so a view shows them at one instant. It has every write that was
-// answered in the groups whose permits gave a grant before it was taken. Only a transaction across
-// partitions can show in part, so a key that an undecided one may write is left to the event loop.
+// answered in the groups whose permits gave a grant before it was taken, or which had reached a
+// read index by then. Only a transaction across partitions can show in part, so a key that an
+// undecided one may write is left to the event loop.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +24,14 @@ class DirectReads::Snapshot {
   ~Snapshot();
   Snapshot(const Snapshot&) = delete;
   Snapshot& operator=(const Snapshot&) = delete;
+
+  /// Plans the read index without which these operations cannot be read here. Returns none unless
+  /// they all lie in one group, whose replica here is sound.
+  [[nodiscard]] std::optional<GetPlan> plan(const std::vector<TxnOp>& operations) const;
+  /// Notes that the plan's group has reached a read index that was asked for after plan(). Call it
+  /// before the view is taken.
+  void confirm(const std::optional<GetPlan>& plan) { confirmed_ = plan; }
+  [[nodiscard]] const std::optional<GetPlan>& confirmed() const { return confirmed_; }
 
   /// Answers gets and lists, or returns nothing if the loop has to. The first call takes the view.
   [[nodiscard]] std::optional<std::vector<TxnOpResult>> read(const std::vector<TxnOp>& operations);
@@ -53,6 +62,7 @@ class DirectReads::Snapshot {
   std::uint64_t source_ = 0;  // the version of the ReadSource
   std::optional<std::list<std::unique_ptr<EngineView>>::iterator> place_;  // in `views_`
   const EngineView* view_ = nullptr;  // valid while a Reader has the version `source_`
+  std::optional<GetPlan> confirmed_;
   std::vector<Group> groups_;
   raft::GroupId last_read_ = 0;
   /// All that was read was the same from revision `changed_` up to `reached_`.
