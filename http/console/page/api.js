@@ -12,9 +12,10 @@ const TOKEN_ITEM = `cairn-token ${BASE}`;
 
 export class ApiError extends Error {
   /** @param {string} code @param {string} detail */
-  constructor(code, detail) {
+  constructor(code, detail, mayHaveWritten = code === "unreachable") {
     super(detail);
     this.code = code;
+    this.mayHaveWritten = mayHaveWritten;
   }
 }
 
@@ -51,9 +52,10 @@ function queryText(query) {
 async function errorOf(response) {
   /** @type {unknown} */
   const body = await response.json().catch(() => null);
-  const problem = /** @type {{code?: string, detail?: string} | null} */ (body);
+  const problem = /** @type {{code?: string, detail?: string, committed?: string} | null} */ (body);
   return new ApiError(problem?.code ?? "unreachable",
-    problem?.detail ?? `the answer has the status ${response.status}`);
+    problem?.detail ?? `the answer has the status ${response.status}`,
+    response.status >= 500 && problem?.committed !== "no");
 }
 
 /** Sends a request without a deadline. By default one with a body is a POST.

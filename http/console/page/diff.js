@@ -8,8 +8,26 @@ import { hexDump, indent, jsonText } from "./value.js";
 /** @typedef {{sign: " " | "+" | "-", text: string}} Line */
 
 const CELLS_MAX = 1e6;
-const [CONTEXT_LINES, CONTEXT_COLUMNS] = [3, 40];
-const [LINES_SHOWN_MAX, COLUMNS_SHOWN_MAX] = [300, 1000];
+const [CONTEXT_LINES, LINES_SHOWN_MAX] = [3, 300];
+const [LONG_LINE, PIECE_MIN, PIECE_MAX] = [1000, 40, 400];
+/** It begins each further piece of a long line. No line has it. */
+const CONTINUED = "\n";
+
+/** Cuts a long line where its text says so, so that an insertion moves only the nearest cuts.
+ * @param {string} line */
+function piecesOf(line) {
+  if (line.length <= LONG_LINE) return [line];
+  const pieces = [];
+  let [begin, hash] = [0, 0];
+  for (let at = 0; at < line.length - PIECE_MIN; at++) {
+    hash = (hash << 2) + Math.imul(line.charCodeAt(at), 0x9e3779b1); // of the last 16 characters
+    const isDue = at - begin >= (hash >>> 26 === 0 ? PIECE_MIN : PIECE_MAX);
+    if (!isDue || /[\udc00-\udfff]/.test(line.charAt(at))) continue;
+    pieces.push(line.slice(begin, at));
+    begin = at;
+  }
+  return [...pieces, line.slice(begin)].map((piece, i) => i > 0 ? CONTINUED + piece : piece);
+}
 
 /** Returns the lines of both in the most readable form in which they differ.
  * @param {(Bytes | null)[]} values Null stands for an absent key. */
@@ -23,17 +41,27 @@ function linesOf(values) {
   return values.map(value => {
     if (value === null) return [];
     if (!text) return hexDump(value);
-    return (json ? asJson(value) : toText(value) ?? "").split("\n");
+    return (json ? asJson(value) : toText(value) ?? "").split("\n").flatMap(piecesOf);
   });
 }
 
 /** @param {Line["sign"]} sign @param {string[]} texts @returns {Line[]} */
 const signed = (sign, texts) => texts.map(text => ({ sign, text }));
 
+/** Compares what lies before and behind a line that both have, from the second half of `a`.
+ * @param {string[]} a @param {string[]} b @returns {Line[]} */
+function divide(a, b) {
+  const places = new Map(b.map((text, j) => [text, j]));
+  const i = a.findIndex((text, at) => at >= a.length / 2 && places.has(text));
+  const j = places.get(a[i] ?? "");
+  if (i < 0 || j === undefined) return [...signed("-", a), ...signed("+", b)];
+  return [...compare(a.slice(0, i), b.slice(0, j)), ...compare(a.slice(i), b.slice(j))];
+}
+
 /** Keeps a longest common subsequence, unless finding one would take too long.
  * @param {string[]} a @param {string[]} b */
 function align(a, b) {
-  if (a.length * b.length > CELLS_MAX) return [...signed("-", a), ...signed("+", b)];
+  if (a.length * b.length > CELLS_MAX) return divide(a, b);
   const common = new Uint16Array((a.length + 1) * (b.length + 1));
   /** @param {number} i @param {number} j */
   const at = (i, j) => common[i * (b.length + 1) + j] ?? 0;
@@ -55,9 +83,8 @@ function align(a, b) {
   return lines;
 }
 
-/** @param {Bytes | null} before @param {Bytes | null} after */
-function compare(before, after) {
-  const [a = [], b = []] = linesOf([before, after]);
+/** @param {string[]} a @param {string[]} b @returns {Line[]} */
+function compare(a, b) {
   const shorter = Math.min(a.length, b.length);
   let [head, tail] = [0, 0];
   while (head < shorter && a[head] === b[head]) head++;
@@ -69,32 +96,23 @@ function compare(before, after) {
   ];
 }
 
-/** A changed line that begins like one of the other side is shown from where the two part.
- * @param {Line} line @param {Line[]} lines */
-function firstColumn({ sign, text }, lines) {
-  if (sign === " " || text.length < COLUMNS_SHOWN_MAX) return 0;
-  let equal = 0;
-  for (const other of lines) {
-    if (other.sign === sign || other.sign === " ") continue;
-    let at = 0;
-    while (at < text.length && text[at] === other.text[at]) at++;
-    equal = Math.max(equal, at);
-  }
-  return equal > COLUMNS_SHOWN_MAX - CONTEXT_COLUMNS ? equal - CONTEXT_COLUMNS : 0;
+/** @param {Line} line */
+function lineView({ sign, text }) {
+  const tag = { "+": "ins", "-": "del", " ": "span" }[sign];
+  return h(tag, {}, `${sign} `, text.startsWith(CONTINUED) && h("em", {}, "… "),
+    showText(text.replace(CONTINUED, "")));
 }
 
-/** @param {Line} line @param {number} first */
-function lineView({ sign, text }, first) {
-  const more = text.length - first - COLUMNS_SHOWN_MAX;
-  const tag = { "+": "ins", "-": "del", " ": "span" }[sign];
-  return h(tag, {}, `${sign} `, first > 0 && h("em", {}, `${count(first, "equal character")} … `),
-    showText(text.slice(first, first + COLUMNS_SHOWN_MAX)),
-    more > 0 && h("em", {}, ` … ${count(more, "more character")}`));
+/** @param {Line[]} lines @param {string} kind */
+function gapView(lines, kind) {
+  const whole = lines.filter(({ text }) => !text.startsWith(CONTINUED)).length;
+  return h("span.gap", {}, whole === lines.length ? count(whole, `${kind} line`) : `${kind} text`);
 }
 
 /** @param {Bytes | null} before @param {Bytes | null} after */
 function build(before, after) {
-  const lines = compare(before, after);
+  const [a = [], b = []] = linesOf([before, after]);
+  const lines = compare(a, b);
   const rows = [];
   let [at, skipped] = [0, 0];
   for (; at < lines.length && rows.length < LINES_SHOWN_MAX; at++) {
@@ -104,12 +122,12 @@ function build(before, after) {
       skipped++;
       continue;
     }
-    if (skipped > 0) rows.push(h("span.gap", {}, count(skipped, "equal line")));
-    rows.push(lineView(line, firstColumn(line, lines)));
+    if (skipped > 0) rows.push(gapView(lines.slice(at - skipped, at), "equal"));
+    rows.push(lineView(line));
     skipped = 0;
   }
-  if (skipped > 0) rows.push(h("span.gap", {}, count(skipped, "equal line")));
-  if (at < lines.length) rows.push(h("span.gap", {}, count(lines.length - at, "more line")));
+  if (skipped > 0) rows.push(gapView(lines.slice(at - skipped, at), "equal"));
+  if (at < lines.length) rows.push(gapView(lines.slice(at), "more"));
   return h("div.diff", { role: "group", "aria-label": "Difference", tabindex: 0 }, rows);
 }
 

@@ -1,13 +1,14 @@
 // The dialogs that change one key. Each write holds only if the key is as the user last saw it.
 /** @import { Write } from "./store.js" */
 /** @import { Bytes, Item } from "./types.js" */
+import { ApiError } from "./api.js";
 import { fromText, parseKey, showKey } from "./bytes.js";
-import { finality } from "./deletion.js";
+import { finality, keyPromise } from "./deletion.js";
 import { diffView } from "./diff.js";
 import { fieldValue, find, h } from "./dom.js";
 import { Lifetime } from "./lifetime.js";
 import { commit, get, historyMs } from "./store.js";
-import { hexRows, indent, jsonText, plainText } from "./value.js";
+import { hexRows, indent, jsonText, lineEndOf, plainText } from "./value.js";
 import { Dialog, choice, notice } from "./widgets.js";
 
 /** @param {string} text @returns {Bytes} */
@@ -29,9 +30,12 @@ class Writer {
    * @returns {Promise<Item | null | undefined>} */
   async write(write, base, dialog) {
     dialog.beforeWrite();
-    this.#unconfirmed.push(write);
-    if (await commit([{ ...write, guard: base?.revision ?? 0 }])) return undefined;
-    this.#unconfirmed.pop();
+    try {
+      if (await commit([{ ...write, guard: base?.revision ?? 0 }])) return undefined;
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.mayHaveWritten) this.#unconfirmed.push(write);
+      throw error;
+    }
     const present = await get(write.key, dialog.signal);
     const own = this.#unconfirmed.splice(0)
       .findLast(({ key, value }) => key === write.key && value === (present?.value ?? null));
@@ -76,7 +80,8 @@ class Editor {
 
   #typed() {
     const text = fieldValue(this.dialog.element, "value");
-    return this.form === "Hex" ? parseHex(text) : fromText(text);
+    return this.form === "Hex" ? parseHex(text)
+      : fromText(text.replaceAll("\n", lineEndOf(this.draft)));
   }
 
   /** @param {"Text" | "Hex"} form */
@@ -137,6 +142,8 @@ class Editor {
         }))),
       h("textarea.mono", { id: "value", name: "value", "data-id": this.form, rows: 10,
         spellcheck: "false", autofocus: !this.isNew }, text),
+      this.form === "Text" && lineEndOf(this.draft) !== "\n" &&
+        h("p.muted.small", {}, "The lines end with CRLF, and new ones will too."),
       this.lifetime.draw(this.key),
       overtaken && notice("bad", h("strong", {}, "Nothing was saved. "),
         this.base ? "Somebody changed this key" : "This key was deleted or has expired",
@@ -185,7 +192,7 @@ export function confirmChange(key, seen, wanted, done) {
     content: [
       h("p.mono", {}, showKey(key)),
       diffView(present?.value ?? null, wanted?.value ?? null),
-      wanted ? lifetime.draw(key) : finality(keptMs),
+      wanted ? lifetime.draw(key) : finality(keptMs, keyPromise(present)),
     ],
     verb: wanted ? "Restore" : "Delete", danger: !wanted, action,
   }));

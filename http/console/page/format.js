@@ -33,6 +33,13 @@ export function duration(ms) {
   return ms < 172800e3 ? `${Math.round(ms / 3600e3)} h` : `${Math.round(ms / 86400e3)} days`;
 }
 
+/** Is duration(), but takes a smaller unit rather than round. @param {number} ms */
+export function exactDuration(ms) {
+  const units = /** @type {const} */ ([[86400e3, "days"], [3600e3, "h"], [60e3, "min"]]);
+  const [unit, name] = units.find(([one]) => ms > one && ms % one === 0) ?? [1000, "s"];
+  return `${number(ms / unit)} ${name}`;
+}
+
 /** @param {number} revision */
 export const timeOf = revision => REVISION_EPOCH_MS + Math.floor(revision / REVISIONS_PER_MS);
 
@@ -44,12 +51,13 @@ export function clock(ms) {
   return `${date.toLocaleDateString("en", { dateStyle: "medium" })}, ${time}`;
 }
 
-/** Reads what clock() wrote, or returns NaN. It gives the end of that second, so that the moment
- * includes a change that is shown with this time. @param {string} text */
+/** Reads a local time as clock() writes it, or as "2026-12-20 10:00:00", or returns NaN. It gives
+ * the end of that second, so that the moment includes a change that is shown with this time.
+ * @param {string} text */
 export function parseClock(text) {
-  const [, day = new Date().toDateString(), time] =
-    /^(?:(\w+ \d+, \d{4}), )?(\d\d:\d\d:\d\d)$/.exec(text) ?? [];
-  return time ? Date.parse(`${day} ${time}`) + 999 : NaN;
+  const [, day = new Date().toDateString(), isoDay, time] =
+    /^(?:(\w+ \d+, \d{4}), |(\d{4}-\d\d-\d\d) )?(\d\d:\d\d:\d\d)$/.exec(text) ?? [];
+  return time ? Date.parse(isoDay ? `${isoDay}T${time}` : `${day} ${time}`) + 999 : NaN;
 }
 
 /** Returns "partition 3", "partitions 1, 2" or "40 partitions". @param {number[]} ids */

@@ -7,7 +7,7 @@ import { diffView } from "./diff.js";
 import { h } from "./dom.js";
 import { confirmChange, editKey } from "./editor.js";
 import { clock, number, size, timeOf } from "./format.js";
-import { mayEdit } from "./session.js";
+import { may, mayEdit } from "./session.js";
 import { get, historyMs, rangeOfKey } from "./store.js";
 import { undoChanges } from "./undo.js";
 import { download, formsOf, valueView } from "./value.js";
@@ -52,9 +52,16 @@ export class KeyPane {
       const { versions, end } = await this.#walkBack(item ?? this.#versions[0]);
       if (load === this.#loads) [this.#versions, this.#end] = [versions, end];
     } catch (error) {
-      if (load === this.#loads) this.#error = messageOf(error);
+      if (load !== this.#loads) return;
+      this.#error = messageOf(error);
+      if (codeOf(error) === "forbidden") [this.#item, this.#versions] = [undefined, []];
     }
     this.changed();
+  }
+
+  /** No event tells that a failed read would work now, or that the right to read has gone. */
+  needsLoad() {
+    return may("read", this.key) ? this.#error !== "" : this.#item !== undefined;
   }
 
   /** The version before one is what the key was one revision earlier.

@@ -65,7 +65,12 @@ export class KeysView {
   /** @param {HTMLElement} root @param {AbortSignal} signal @param {Monitor} monitor */
   constructor(root, signal, monitor) {
     this.monitor = monitor;
-    monitor.addEventListener("change", this.#redraw, { signal });
+    let wasBehind = false;
+    monitor.addEventListener("change", () => {
+      if ((wasBehind && !monitor.mayBeBehind()) || this.#pane?.needsLoad()) this.#refresh();
+      wasBehind = monitor.mayBeBehind();
+      this.#redraw();
+    }, { signal });
     this.root = root;
     this.signal = signal;
     this.tree = new Tree(signal, this.#redraw);
@@ -200,7 +205,7 @@ export class KeysView {
 
   #draw() {
     const scope = this.#scope ?? "";
-    const live = this.monitor.error ? badge("warn", "May be out of date")
+    const live = this.monitor.mayBeBehind() ? badge("warn", "May be out of date")
       : this.#polling === "" ? h("span.badge.pulse.good", {}, "Live")
         : this.#polling && badge("warn", "Polling");
     render(this.root, h("h1.unseen", {}, "Keys"), h("div.keys", {},

@@ -33,6 +33,13 @@ function readAddress() {
   return { page: PAGES.find(page => page.path === path) ?? PAGES[0], parameters };
 }
 
+/** The tab's history outlasts a session, so each entry notes its user. Anybody else gets only its
+ * page, without the keys that it names. @param {string} [user] */
+function claimAddress(user) {
+  const isForeign = typeof history.state === "string" && history.state !== user;
+  history.replaceState(user ?? null, "", isForeign ? `#/${readAddress().page.path}` : undefined);
+}
+
 /** Without a stored choice the theme follows the system. */
 function switchTheme() {
   const system = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
@@ -84,6 +91,7 @@ function showPages(signal) {
   /** @type {{path: string, view: View} | undefined} */
   let shown;
   const follow = () => {
+    claimAddress(userName());
     const { page, parameters } = readAddress();
     if (shown?.path !== page.path) {
       if (shown) for (const dialog of Dialog.all) dialog.dismiss();
@@ -109,7 +117,7 @@ async function start() {
   drawTopBar();
   credentials.addEventListener("refused", event => {
     const refusal = hasToken() ? /** @type {CustomEvent<string>} */ (event).detail : "";
-    sessions.next();
+    addEventListener("hashchange", () => { claimAddress(); }, { signal: sessions.next() });
     setToken(null);
     for (const dialog of Dialog.all) dialog.suspend();
     drawTopBar();

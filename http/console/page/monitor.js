@@ -62,6 +62,12 @@ export class Monitor extends EventTarget {
     return this.latest && duration(1000 * Math.ceil((Date.now() - this.latest.time) / 1000));
   }
 
+  /** Says whether the node may be missing changes, or hiding them from the page. */
+  mayBeBehind() {
+    return this.error !== "" || (this.latest?.health.partitions ?? [])
+      .some(({ state }) => state === "no_leader" || state === "no_majority");
+  }
+
   /** @returns {{tone: Tone, word: string}} */
   verdict() {
     if (this.error) return { tone: "bad", word: "No answer" };

@@ -1,5 +1,7 @@
 // Paces repeated work, so that a page which stays open is a light load on its node.
 
+const SLOW_PAUSE_MAX_MS = 1500;
+
 /** It ends early if the signal aborts. @param {number} ms @param {AbortSignal} signal */
 export function pause(ms, signal) {
   return new Promise(resolve => {
@@ -38,7 +40,8 @@ export async function repeat(signal, pauseMs, work) {
 
 /**
  * Returns a function that asks for a run of `work`. Calls during a run, or during the pause behind
- * it, lead to one more run. Slow work takes at most a fifth of the time.
+ * it, lead to one more run. Slow work gets a longer pause, but not for as long as an outage has
+ * held it up.
  * @param {AbortSignal} signal @param {number} pauseMs @param {() => Promise<unknown>} work
  */
 export function coalesce(signal, pauseMs, work) {
@@ -49,7 +52,8 @@ export function coalesce(signal, pauseMs, work) {
       state.wanted = false;
       const began = performance.now();
       await work();
-      await pause(Math.max(pauseMs, 4 * (performance.now() - began)), signal);
+      const rest = Math.min(4 * (performance.now() - began), SLOW_PAUSE_MAX_MS);
+      await pause(Math.max(pauseMs, rest), signal);
     }
     state.running = false;
   };

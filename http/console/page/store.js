@@ -91,11 +91,12 @@ export async function commit(writes) {
   } catch (error) {
     if (!(error instanceof ApiError) || writes.length > 1) throw error;
     if (error.code === "upgrade_pending" && writes[0]?.keep_ttl) {
-      throw new Error("nothing was written: the cluster cannot keep a key's deadline until its " +
-        "upgrade is finished. Choose a new ttl, or try again then", { cause: error });
+      throw new ApiError(error.code, "nothing was written: the cluster cannot keep a key's " +
+        "deadline until its upgrade is finished. Choose a new ttl, or try again then");
     }
     // The place in the request's body means nothing to somebody who has filled in a form.
-    throw new ApiError(error.code, error.message.replace(/^(if|then)\[0\](\.\w+)?: /, ""));
+    error.message = error.message.replace(/^(if|then)\[0\](\.\w+)?: /, "");
+    throw error;
   }
 }
 

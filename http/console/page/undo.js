@@ -18,6 +18,7 @@ import { Dialog, badge, keyLabel, notice, pager, table } from "./widgets.js";
 const [KEYS_MAX, BYTES_MAX, CHANGES_MAX] = [10000, 32 << 20, 2000];
 const [STEP_KEYS_MAX, STEP_BYTES_MAX] = [512, 1 << 20];
 const PAGE_ROWS = 50;
+const UNIT_WORDS = /(?:sec(?:ond)?|min(?:ute)?|h(?:ou)?r|day)s?/g;
 const [DROPS_TTL, MAY_DROP_TTL] = [" (drops ttl)", " (may drop ttl)"];
 /** @type {Map<string, Tone>} */
 const TONES = new Map([["delete", "bad"], ["restore", "good"], ["revert", "info"]]);
@@ -28,9 +29,17 @@ function momentOf(typed) {
   if (/^\d+$/.test(typed)) return { revision: typed };
   const shown = parseClock(typed);
   if (shown) return { at: new Date(shown).toISOString() };
-  if (!/^[\w:.+-]+$/.test(typed)) throw new Error("name a time ago, a date, or a revision");
-  return { at: /^\d{4}-|^-/.test(typed) ? typed : `-${typed}` };
+  if (/^\d{4}-[\w:.+-]+$/.test(typed)) return { at: typed };
+  const ago = typed.toLowerCase().replace(/^-|\s+ago$/g, "")
+    .replace(UNIT_WORDS, word => word.charAt(0));
+  if (/^(?:\d[\d.]*\s*(?:ms|[smhd])\s*)+$/.test(ago)) return { at: `-${ago.replace(/\s/g, "")}` };
+  throw new Error("name a time ago such as 1h30m, a time such as 2026-12-20 10:00:00, " +
+    "or a revision");
 }
+
+/** Says whether the console's Undo can bring back a folder of this size.
+ * @param {{keys: number, bytes: number}} usage */
+export const fitsUndo = ({ keys, bytes }) => keys <= CHANGES_MAX && bytes <= BYTES_MAX;
 
 /** @param {Query} range @param {Query} moment @param {AbortSignal} signal */
 async function readAll(range, moment, signal) {

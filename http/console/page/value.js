@@ -39,9 +39,13 @@ export function indent(json) {
   });
 }
 
-/** Returns the text if a text field would hand it back unchanged. @param {Bytes} value */
+/** Returns CRLF if all lines of the value end with it. @param {Bytes} value */
+export const lineEndOf = value => value.includes("\n") && !/(?<!\r)\n/.test(value) ? "\r\n" : "\n";
+
+/** Returns the text if a text field would hand it back unchanged, but for its lineEndOf().
+ * @param {Bytes} value */
 export function plainText(value) {
-  const text = toText(value);
+  const text = toText(value.replaceAll(lineEndOf(value), "\n"));
   return text !== null && showText(text) === text ? text : null;
 }
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  button, call, checkAccessibility, confirm, countKeys, fill, finds, open, put, read, row, see,
-  story, valueField, valueIs,
+  NODES, button, call, checkAccessibility, confirm, countKeys, fill, finds, open, put, read, row,
+  see, story, valueField, valueIs,
 } from "./support.mjs";
 
 /** Holds back the page's nth write. `reached` gives its route, with which it can be sent on. */
@@ -103,6 +103,112 @@ test("a change far into a long line is shown", story(async page => {
   await open(page, "keys?key=wide/key");
   await see(page.locator("del"), "x old end");
   await see(page.locator("ins"), "x new end");
+}));
+
+test("all changes of a long line are shown, also if they move the rest", story(async page => {
+  const filler = Array.from({ length: 30000 }, (_, i) => (i * 7919).toString(36)).join(",");
+  await put("wide/twice", `one ${filler} two ${filler.toUpperCase()} three`);
+  await put("wide/twice", `first ${filler} second ${filler.toUpperCase()} third`);
+  await open(page, "keys?key=wide/twice");
+  await see(page.locator("del"), " three");
+  const shown = (await page.locator("ins").allTextContents()).join("").replaceAll("+ … ", "");
+  assert.match(shown, /first .* second .* third$/);
+  assert.ok(shown.length < 5000, shown.length);
+}));
+
+test("text with CRLF is edited as text, and keeps its line ends", story(async page => {
+  await put("crlf/key", "a=1\r\nb=2\r\n");
+  await open(page, "keys?key=crlf/key");
+  await button(page, "Edit").click();
+  assert.equal(await valueField(page).inputValue(), "a=1\nb=2\n");
+  await valueField(page).fill("a=1\nc=3\nb=2\n");
+  await confirm(page, "Save");
+  assert.equal(String(await read("crlf/key")), "a=1\r\nc=3\r\nb=2\r\n");
+}));
+
+test("a new key that exists is not taken for one's own refused write", story(async page => {
+  await put("taken/key", "same");
+  await open(page, "keys?prefix=taken/");
+  await button(page, "New key").click();
+  await page.keyboard.type("key");
+  await valueField(page).fill("same");
+  await button(page, "After a ttl").click();
+  await page.getByLabel("Time to live").fill("soon");
+  await button(page, "Save").click();
+  await page.getByRole("dialog").getByRole("alert").waitFor();
+  await page.getByLabel("Time to live").fill("1h");
+  await button(page, "Save").click();
+  await see(page, "This key exists already");
+  assert.equal((await call("GET", "kv/taken/key")).ttl, undefined);
+}));
+
+test("a delete promises only what undo can do", story(async page => {
+  await put("promise/brief", "1", "?ttl=600");
+  await fill("promise/many/", 2001);
+  await put("promise/few/key", "1");
+  await call("PUT", "history", { window: "150m" });
+  try {
+    await open(page, "keys?key=promise/brief");
+    await button(page, "Delete").click();
+    await see(page, "Undo does not bring back a key with a ttl or a lease");
+    await button(page, "Cancel").click();
+    for (const [folder, promise] of [["few", /^Undo can .* 150 min, except/], ["many", /^Only kvctl undo/]]) {
+      await open(page, `keys?prefix=promise/${folder}/`);
+      await see(page.locator("h2.path"), `${folder}/`);
+      await button(page, "Delete folder").click();
+      await see(page.getByRole("dialog"), promise);
+      await button(page, "Cancel").click();
+    }
+  } finally {
+    await call("PUT", "history", { window: "1h" });
+  }
+}));
+
+test("undo takes times as people type them, or gives an example", story(async page => {
+  await open(page, "keys?prefix=typed/");
+  await button(page, "Undo").click();
+  for (const [typed, sent] of [["1h 30m", "-1h30m"], ["5 min", "-5m"], ["2 Hours ago", "-2h"],
+    ["2027-01-08 22:20:00", new Date(2027, 0, 8, 22, 20, 0, 999).toISOString()]]) {
+    const asked = page.waitForRequest(/[?&]at=/);
+    await previewUndo(page, typed);
+    assert.equal(new URL((await asked).url()).searchParams.get("at"), sent);
+  }
+  await previewUndo(page, "last week");
+  await see(page.getByRole("alert"), "such as 1h30m");
+}));
+
+test("a reload that has waited out an outage does not hold up the next", story(async page => {
+  await put("paced/key", "first");
+  await open(page, "keys?key=paced/key");
+  await see(page, "Live");
+  await valueIs(page, "first");
+  await page.route(/v1\/kv\/paced/, async route => {
+    await page.evaluate(() => {
+      const now = performance.now.bind(performance);
+      performance.now = () => now() + 60e3;
+    });
+    await route.continue();
+  }, { times: 1 });
+  for (const value of ["second", "third", "fourth"]) {
+    await put("paced/key", value);
+    await valueIs(page, value);
+  }
+}));
+
+test("a node without its majority does not call its keys live", story(async page => {
+  await put("alone/key", "before");
+  await open(page, "keys?key=alone/key");
+  await see(page, "Live");
+  const signalOthers = name => NODES.slice(1).forEach(({ pid }) => process.kill(pid, name));
+  signalOthers("SIGSTOP");
+  try {
+    await see(page, "May be out of date");
+  } finally {
+    signalOthers("SIGCONT");
+  }
+  await see(page, "Live");
+  await put("alone/key", "after");
+  await valueIs(page, "after");
 }));
 
 test("undo tells of a key that came and went", story(async page => {

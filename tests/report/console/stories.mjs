@@ -581,10 +581,35 @@ test("nothing of one user is left for the next who signs in", story(async page =
     await signIn(page, (await userWith("dan", [])).token);
     await see(page.locator(".user"), "dan");
     assert.equal(await page.locator("dialog").count(), 0);
-    if (signsOut) assert.doesNotMatch(page.url(), /diary/);
+    assert.doesNotMatch(page.url(), /diary/);
     await button(page, "Sign out").click();
     await page.getByLabel("Token").waitFor();
   }
+}));
+
+test("the way back shows no key of the user before", story(async page => {
+  await open(page, "keys?key=diary/monday");
+  await signIn(page, (await userWith("cleo", [{ prefix: "diary/", rights: ["read"] }])).token);
+  await valueIs(page, "saved");
+  await page.getByRole("link", { name: "Locks" }).click();
+  await button(page, "Sign out").click();
+  await signIn(page, (await userWith("dan", [])).token);
+  await see(page.locator(".user"), "dan");
+  await page.goBack();
+  await page.getByRole("searchbox").waitFor();
+  assert.doesNotMatch(page.url() + await page.locator("main").innerText(), /diary|monday/);
+}));
+
+test("a value goes with the right to read it", story(async page => {
+  const grant = prefix => userWith("gus", [{ prefix, rights: ["read"] }]);
+  await open(page, "keys?key=diary/monday");
+  await signIn(page, (await grant("diary/")).token);
+  await valueIs(page, "saved");
+  await grant("diary/tuesday");
+  await see(page.getByRole("alert").locator("code"), /^read$/);
+  assert.doesNotMatch(await page.locator("main").innerText(), /saved/);
+  await grant("diary/");
+  await valueIs(page, "saved");
 }));
 
 test("the page follows a change of rights, and names a missing one as code", story(async page => {
@@ -594,7 +619,7 @@ test("the page follows a change of rights, and names a missing one as code", sto
   await see(page, "Read only");
   await grant("read", "write");
   await button(page, "Delete").click();
-  await see(page, "History keeps deleted values");
+  await see(page, "Undo can bring it back");
   await page.keyboard.press("Escape");
   await open(page, "keys?key=secret/plan");
   await see(page.getByRole("alert").locator("code"), /^read$/);
