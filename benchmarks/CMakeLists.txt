@@ -22,26 +22,8 @@ cairn_benchmark(network_performance cairn::net)
 
 # What the load generator is measured against.
 add_executable(constant_server constant_server.cc)
-target_include_directories(constant_server PRIVATE ${PROJECT_SOURCE_DIR})
-target_link_libraries(constant_server PRIVATE cairn::net)
+target_link_libraries(constant_server PRIVATE Boost::headers Threads::Threads)
 cairn_compile_settings(constant_server)
-
-# What front_end/compare.py measures kvd against. The second program is kvd with one function replaced.
-if(TARGET kvbench)
-  add_executable(beast_server front_end/beast_server.cc)
-  target_link_libraries(beast_server PRIVATE cairn_heap Boost::headers Threads::Threads)
-  cairn_compile_settings(beast_server)
-  add_executable(kvd_beast_writer front_end/beast_writer.cc ${PROJECT_SOURCE_DIR}/tools/kvd/start.cc)
-  target_include_directories(kvd_beast_writer PRIVATE ${PROJECT_SOURCE_DIR})
-  target_link_libraries(kvd_beast_writer PRIVATE cairn_heap cairn::server)
-  target_link_options(kvd_beast_writer PRIVATE LINKER:--allow-multiple-definition)
-  # The first definition wins, so this folder links its objects ahead of the libraries.
-  string(REPLACE "<LINK_LIBRARIES> <OBJECTS>" "<OBJECTS> <LINK_LIBRARIES>" CMAKE_CXX_LINK_EXECUTABLE
-                 "${CMAKE_CXX_LINK_EXECUTABLE}")
-  cairn_compile_settings(kvd_beast_writer)
-  add_custom_target(front_end)
-  add_dependencies(front_end beast_server kvd_beast_writer kvd kvbench)
-endif()
 
 # What watchers cost the puts of a running kvd.
 add_executable(watch_load watch_load.cc)

@@ -49,10 +49,6 @@ if(cairn_leveldb_file MATCHES "\\.so" AND "stdc++" IN_LIST CMAKE_CXX_IMPLICIT_LI
 endif()
 
 set(cairn_pc_flags -D${cairn_boost_definition})
-if(CAIRN_PORTABLE)
-  list(JOIN cairn_portable_definitions " -D" cairn_pc_definitions)
-  string(APPEND cairn_pc_flags " -D${cairn_pc_definitions}")
-endif()
 get_property(cairn_boost_headers TARGET Boost::headers PROPERTY INTERFACE_INCLUDE_DIRECTORIES)
 string(REGEX REPLACE "\\$<\\$<CONFIG:[^>]*>:([^>]*)>" "\\1" cairn_boost_headers "${cairn_boost_headers}")
 list(REMOVE_ITEM cairn_boost_headers /usr/include)

@@ -4,16 +4,14 @@ cairn_library(http_text INTERNAL
 target_link_libraries(cairn_http_text PRIVATE Boost::headers CapnProto::kj)
 
 cairn_library(http
-  wire/beast_head.cc
-  wire/chunk_reader.cc
+  wire/request_parser.cc
   routing/conditions.cc
   server/door.cc
   wire/field_rules.cc
   handlers/handlers.cc
-  wire/head_check.cc
   wire/host_policy.cc
   server/http_metrics.cc
-  wire/known_head.cc
+  wire/line_guard.cc
   handlers/kv_handlers.cc
   routing/params.cc
   wire/problem.cc
@@ -48,6 +46,10 @@ cairn_library(http
   routing/openapi.cc)
 
 cairn_compile_alone(wire/problem.cc)  # Its `using enum` would reach the rest of a batch.
+
+# Boost 1.81's serializer uses std::aligned_storage, which libc++ deprecates in C++23.
+set_source_files_properties(wire/response.cc PROPERTIES COMPILE_OPTIONS
+                            $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
 
 include(console/embed.cmake)
 

@@ -5,6 +5,7 @@ cairn_library(tools
   lib/client/event_stream.cc
   lib/client/http_client.cc
   lib/client/http_message.cc
+  lib/client/tcp_socket.cc
   lib/text/json_view.cc
   lib/text/plain_text.cc
   COLD

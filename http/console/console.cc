@@ -1,8 +1,10 @@
 #include "http/console/console.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <iterator>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -25,23 +27,26 @@ constexpr ConsoleFile kConsoleFiles[] = {
 #include "http/console/files.inc"
 };
 
+constexpr Field kNoSniffing{"X-Content-Type-Options", "nosniff"};
 // The page may load only its own files and talk only to its own node. Trusted Types without a
 // policy make the browser refuse every way from a string to markup or code.
-constexpr std::string_view kPageFields =
-    "Content-Type: text/html; charset=utf-8\r\n"
-    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
-    "img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
-    "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'\r\n"
-    "Referrer-Policy: no-referrer\r\n"
-    "X-Content-Type-Options: nosniff\r\n";
+constexpr std::array kPageFields{
+    Field{"Content-Type", "text/html; charset=utf-8"},
+    Field{"Content-Security-Policy",
+          "default-src 'none'; script-src 'self'; style-src 'self'; "
+          "img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; "
+          "frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"},
+    Field{"Referrer-Policy", "no-referrer"}, kNoSniffing};
+constexpr std::array kScriptFields{Field{"Content-Type", "text/javascript; charset=utf-8"},
+                                   kNoSniffing};
+constexpr std::array kStyleFields{Field{"Content-Type", "text/css; charset=utf-8"}, kNoSniffing};
+constexpr std::array kImageFields{Field{"Content-Type", "image/svg+xml"}, kNoSniffing};
+constexpr std::array kRedirectFields{Field{"Location", "ui/"}};
 
-std::string_view console_fields(std::string_view name) {
-  if (name.ends_with(".js"))
-    return "Content-Type: text/javascript; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n";
-  if (name.ends_with(".css"))
-    return "Content-Type: text/css; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n";
-  if (name.ends_with(".svg"))
-    return "Content-Type: image/svg+xml\r\nX-Content-Type-Options: nosniff\r\n";
+std::span<const Field> console_fields(std::string_view name) {
+  if (name.ends_with(".js")) return kScriptFields;
+  if (name.ends_with(".css")) return kStyleFields;
+  if (name.ends_with(".svg")) return kImageFields;
   return kPageFields;
 }
 
@@ -89,7 +94,7 @@ Response console_response(Method method, std::string_view path, const Fields& fi
     Response response;
     response.status = 302;
     // A relative address also holds behind a proxy that serves the node below a path.
-    response.own_fields = "Location: ui/\r\n";
+    response.own_fields = kRedirectFields;
     return response;
   }
   const std::string_view name =

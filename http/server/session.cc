@@ -327,7 +327,7 @@ void Session::pulled(kv::Result<std::optional<std::string>> piece) {
 void Session::send_continue() {
   if (!continue_due_ || !exchanges_.empty() || held_ || no_more_) return;
   continue_due_ = false;
-  out_ += "HTTP/1.1 100 Continue\r\n\r\n";
+  append_continue(out_);
 }
 
 void Session::recharge() {
@@ -342,7 +342,7 @@ void Session::read() {
   if (reading_ || end_of_input_) return;
   const bool takes_requests = !no_more_ && room();
   if (takes_requests && reader_.phase() == RequestReader::Phase::kBody) {
-    // A larger buffer must be allocated and zeroed, which a small body should not pay for.
+    // A larger buffer must be allocated, which a small body should not pay for.
     const bool is_large = reader_.may_lack_more_than(static_cast<std::size_t>(Expect::kHead));
     return read_some(is_large && !host().over_budget() ? Expect::kBody : Expect::kHead);
   }

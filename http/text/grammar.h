@@ -1,7 +1,6 @@
 // The bytes that HTTP's grammar speaks of (RFC 9110, 5.5 and 5.6). Pure.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <string_view>
@@ -40,10 +39,6 @@ constexpr bool is_head_byte(char c) {
 
 constexpr bool is_token_byte(char c) {
   return grammar::kTokenByte[static_cast<unsigned char>(c)];
-}
-
-constexpr bool is_token(std::string_view text) {
-  return !text.empty() && std::all_of(text.begin(), text.end(), is_token_byte);
 }
 
 constexpr bool is_blank(char c) {

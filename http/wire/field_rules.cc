@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 
-#include "http/wire/head_check.h"
 #include "http/wire/host_policy.h"
 
 namespace cairn::http {
@@ -44,6 +43,10 @@ bool begins_with(std::string_view name, std::string_view begin) {
 }
 
 }  // namespace
+
+bool is_write_method(std::string_view method) noexcept {
+  return method == "PUT" || method == "DELETE" || method == "POST" || method == "PATCH";
+}
 
 std::optional<std::string> refuse_field(std::string_view method, std::string_view name,
                                         std::string_view value) {

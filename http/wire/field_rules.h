@@ -8,6 +8,9 @@
 
 namespace cairn::http {
 
+/// Says whether the method asks for a change.
+[[nodiscard]] bool is_write_method(std::string_view method) noexcept;
+
 /// Why a request with this method may not have this field in its head. None: it may.
 [[nodiscard]] std::optional<std::string> refuse_field(std::string_view method,
                                                       std::string_view name,

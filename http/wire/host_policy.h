@@ -2,6 +2,7 @@
 // For one thread.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <optional>
 #include <string>
@@ -48,6 +49,9 @@ class HostPolicy {
 [[nodiscard]] std::optional<std::string> origin_fault(std::string_view origin);
 
 /// ASCII case only.
-[[nodiscard]] bool equal_no_case(std::string_view a, std::string_view b) noexcept;
+[[nodiscard]] inline bool equal_no_case(std::string_view a, std::string_view b) noexcept {
+  constexpr auto kLower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+  return a.size() == b.size() && (a == b || std::ranges::equal(a, b, {}, kLower, kLower));
+}
 
 }  // namespace cairn::http

@@ -47,7 +47,7 @@ class InBuffer {
 
   void resize(std::size_t capacity) {
     if (capacity == capacity_) return;
-    std::unique_ptr<char[]> data(new char[capacity]());
+    auto data = std::make_unique_for_overwrite<char[]>(capacity);
     std::memcpy(data.get(), data_.get() + begin_, end_ - begin_);
     end_ -= begin_;
     begin_ = 0;
@@ -56,8 +56,7 @@ class InBuffer {
   }
 
   std::size_t max_;
-  // The buffer is zeroed, because Valgrind does not see io_uring fill it.
-  std::unique_ptr<char[]> data_ = std::make_unique<char[]>(kSmall);
+  std::unique_ptr<char[]> data_ = std::make_unique_for_overwrite<char[]>(kSmall);
   std::size_t capacity_ = kSmall, begin_ = 0, end_ = 0;
 };
 

@@ -97,4 +97,11 @@ struct Problem {
 [[nodiscard]] Problem problem_of(const kv::Error& error, bool is_write, bool has_idempotency_key);
 [[nodiscard]] Response problem_response(const Problem& problem);
 
+/// Why a request is refused before it has been read. The connection closes after the answer.
+struct Refusal {
+  Code code = Code::kBadRequest;
+  std::string detail{};
+  bool is_write = false;  // The method could be read, and is one that writes.
+};
+
 }  // namespace cairn::http

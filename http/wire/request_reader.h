@@ -1,20 +1,31 @@
-// Bytes in, whole requests out: head, strict check, Beast, body. Pure: no socket, no clock.
+// Bytes in, whole requests out: Beast parses them (request_parser.h). Pure: no socket, no clock.
 #pragma once
 
 #include <cstddef>
+#include <expected>
+#include <memory>
+#include <string>
 #include <string_view>
+#include <vector>
 
-#include "http/wire/chunk_reader.h"
-#include "http/wire/head_check.h"
-#include "http/wire/known_head.h"
+#include "cairn/http/server.h"
+#include "http/wire/host_policy.h"
+#include "http/wire/line_guard.h"
+#include "http/wire/problem.h"
 #include "http/wire/request.h"
 
 namespace cairn::http {
 
+class RequestParser;
+
 class RequestReader {
  public:
-  RequestReader(const ServerOptions& limits, const HostPolicy& policy)
-      : limits_(limits), policy_(policy), scanner_(limits) {}
+  /// The step that accepts a head leaves its fields in `all_fields`, as views of its input.
+  RequestReader(const ServerOptions& limits, const HostPolicy& policy,
+                std::vector<Field>* all_fields = nullptr);
+  ~RequestReader();
+  RequestReader(const RequestReader&) = delete;
+  RequestReader& operator=(const RequestReader&) = delete;
 
   enum class Phase { kIdle, kHead, kBody };
   enum class Event {
@@ -28,8 +39,8 @@ class RequestReader {
     std::size_t consumed = 0;  // drop this many bytes from the front, whatever the event
   };
 
-  /// `in` is all that came and was not consumed yet, in one piece. A head is consumed only when
-  /// whole; a body as it comes.
+  /// `in` is all that came and was not consumed yet, in one piece. A head or the line of a
+  /// chunk is consumed only when it is whole, and a body as it comes.
   [[nodiscard]] Step next(std::string_view in);
   [[nodiscard]] Request take();
   /// Lets go of a request that will not be read on.
@@ -41,9 +52,7 @@ class RequestReader {
     return phase_ == Phase::kBody ? request_.body.capacity() : 0;
   }
   /// Says whether more than so many bytes of that body may still come.
-  [[nodiscard]] bool may_lack_more_than(std::size_t bytes) const {
-    return chunked_ || remaining_ > bytes;
-  }
+  [[nodiscard]] bool may_lack_more_than(std::size_t bytes) const;
   /// The page that sends the request being read, as far as it is known.
   [[nodiscard]] const std::string& origin() const { return request_.origin; }
   /// Of the request being read, as far as its head says.
@@ -52,22 +61,28 @@ class RequestReader {
   [[nodiscard]] bool is_head() const { return is_head_; }
 
  private:
+  struct ParserPlace;
+
+  [[nodiscard]] RequestParser& parser() const;
   Step head(std::string_view in);
-  Step begin_body(std::string_view in, std::size_t head_bytes);
+  /// Returns the size of the head, or 0 if it is incomplete or refused.
+  std::size_t parse_head(std::string_view in);
   Step body(std::string_view in);
-  Step refuse(const Refusal& refusal);
+  /// Returns all that stands before the next chunk's data, or nothing while that is incomplete. The
+  /// trailers belong to the last chunk's.
+  std::expected<std::string_view, Refusal> chunk_framing(std::string_view in);
+  Step refuse(Refusal refusal, bool is_write);
 
   const ServerOptions& limits_;
   const HostPolicy& policy_;
+  std::vector<Field>* const all_fields_;
+  const std::unique_ptr<ParserPlace> place_;
   Phase phase_ = Phase::kIdle;
   bool skipped_blank_ = false;
   bool is_head_ = false;
-  bool chunked_ = false;
   bool continue_due_ = false;
-  std::size_t remaining_ = 0;  // of a body with Content-Length
-  HeadScanner scanner_;
-  KnownHead known_[2];  // the last ordinary head without a body's length, and with one
-  ChunkReader chunks_;
+  LineGuard lines_;
+  std::size_t bytes_beside_ = 0;  // of the extensions of earlier chunks
   Request request_;
   Refusal refusal_;
 };

@@ -1,121 +1,74 @@
 #include "http/wire/response.h"
 
+#include <boost/beast/core/buffers_range.hpp>
+#include <boost/beast/http/chunk_encode.hpp>
+#include <boost/beast/http/empty_body.hpp>
+#include <boost/beast/http/message.hpp>
+#include <boost/beast/http/serializer.hpp>
 #include <chrono>
 #include <cstdio>
 
 #include "http/text/grammar.h"
 #include "http/text/json_text.h"
 #include "http/text/times.h"
+#include "http/wire/flat_fields.h"
 
 namespace cairn::http {
 namespace {
 
-std::string_view status_line(int status) {
-  switch (status) {
-    case 200:
-      return "HTTP/1.1 200 OK\r\n";
-    case 202:
-      return "HTTP/1.1 202 Accepted\r\n";
-    case 302:
-      return "HTTP/1.1 302 Found\r\n";
-    case 304:
-      return "HTTP/1.1 304 Not Modified\r\n";
-    case 400:
-      return "HTTP/1.1 400 Bad Request\r\n";
-    case 401:
-      return "HTTP/1.1 401 Unauthorized\r\n";
-    case 403:
-      return "HTTP/1.1 403 Forbidden\r\n";
-    case 404:
-      return "HTTP/1.1 404 Not Found\r\n";
-    case 405:
-      return "HTTP/1.1 405 Method Not Allowed\r\n";
-    case 408:
-      return "HTTP/1.1 408 Request Timeout\r\n";
-    case 409:
-      return "HTTP/1.1 409 Conflict\r\n";
-    case 410:
-      return "HTTP/1.1 410 Gone\r\n";
-    case 412:
-      return "HTTP/1.1 412 Precondition Failed\r\n";
-    case 413:
-      return "HTTP/1.1 413 Content Too Large\r\n";
-    case 414:
-      return "HTTP/1.1 414 URI Too Long\r\n";
-    case 421:
-      return "HTTP/1.1 421 Misdirected Request\r\n";
-    case 422:
-      return "HTTP/1.1 422 Unprocessable Content\r\n";
-    case 429:
-      return "HTTP/1.1 429 Too Many Requests\r\n";
-    case 431:
-      return "HTTP/1.1 431 Request Header Fields Too Large\r\n";
-    case 501:
-      return "HTTP/1.1 501 Not Implemented\r\n";
-    case 503:
-      return "HTTP/1.1 503 Service Unavailable\r\n";
-    case 504:
-      return "HTTP/1.1 504 Gateway Timeout\r\n";
-    case 507:
-      return "HTTP/1.1 507 Insufficient Storage\r\n";
-    default:
-      return "HTTP/1.1 500 Internal Server Error\r\n";
-  }
+using Head = boost::beast::http::response<boost::beast::http::empty_body, FlatFields>;
+
+void append_buffers(std::string& out, const auto& buffers) {
+  for (const auto piece : boost::beast::buffers_range_ref(buffers))
+    out.append(static_cast<const char*>(piece.data()), piece.size());
+}
+
+void append_head(std::string& out, const Head& head) {
+  boost::beast::http::response_serializer<Head::body_type, FlatFields> serializer(head);
+  boost::beast::error_code never;  // Only a body can fail.
+  serializer.next(never, [&out](auto& /*error*/, const auto& all) { append_buffers(out, all); });
 }
 
 // A value may be any bytes: "nosniff" keeps a browser from running it as a page of this origin.
-std::string_view type_fields(ContentType type) {
+void add_type(Head& head, ContentType type) {
   switch (type) {
     case ContentType::kJson:
-      return "Content-Type: application/json\r\n";
+      return head.add("Content-Type", "application/json");
     case ContentType::kProblem:
-      return "Content-Type: application/problem+json\r\n";
+      return head.add("Content-Type", "application/problem+json");
     case ContentType::kMetrics:
-      return "Content-Type: text/plain; version=0.0.4; charset=utf-8\r\n";
-    case ContentType::kEvents:  // The second field keeps nginx from holding events back.
-      return "Content-Type: text/event-stream\r\nX-Accel-Buffering: no\r\n";
+      return head.add("Content-Type", "text/plain; version=0.0.4; charset=utf-8");
+    case ContentType::kEvents:
+      head.add("Content-Type", "text/event-stream");
+      return head.add("X-Accel-Buffering", "no");  // Otherwise nginx holds events back.
     case ContentType::kBytes:
-      break;
+      head.add("Content-Type", "application/octet-stream");
+      return head.add("X-Content-Type-Options", "nosniff");
   }
-  return "Content-Type: application/octet-stream\r\nX-Content-Type-Options: nosniff\r\n";
 }
 
 // Who asked may keep an item, but asks again before using it: a 304 tells that it still holds. All
 // else is of the moment. A cache that others share keeps nothing: values may be secret.
-std::string_view cache_field(const Response& r) {
+std::string_view cache_rule(const Response& r) {
   const bool is_item = r.etag && ((r.status == 200 && !r.counts_down) || r.status == 304);
-  return is_item ? "Cache-Control: private, no-cache\r\n" : "Cache-Control: no-store\r\n";
+  return is_item ? std::string_view("private, no-cache") : std::string_view("no-store");
 }
 
 // To a page of another origin a browser shows only what is named here.
-void append_page_fields(std::string& out, const Response& r) {
-  out += "Access-Control-Allow-Origin: ";
-  out += r.origin;
-  out +=
-      "\r\nAccess-Control-Expose-Headers: "
-      "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After, Cairn-Read-Path, Cairn-Max-Age, "
-      "Cairn-Ordered-Writes, Server-Timing, WWW-Authenticate, Cairn-Leader\r\n";
+void add_page_fields(Head& head, const Response& r) {
+  head.add("Access-Control-Allow-Origin", r.origin);
+  head.add("Access-Control-Expose-Headers",
+           "Cairn-Revision, ETag, Idempotency-Replayed, Retry-After, Cairn-Read-Path, "
+           "Cairn-Max-Age, Cairn-Ordered-Writes, Server-Timing, WWW-Authenticate, Cairn-Leader");
   // An EventSource can show only a cookie or a certificate, and needs this field for them.
-  if (r.type == ContentType::kEvents) out += "Access-Control-Allow-Credentials: true\r\n";
-  if (r.took) out += "Timing-Allow-Origin: " + r.origin + "\r\n";
+  if (r.type == ContentType::kEvents) head.add("Access-Control-Allow-Credentials", "true");
+  if (r.took) head.add("Timing-Allow-Origin", r.origin);
   if (!r.preflight) return;
-  out += "Access-Control-Allow-Methods: ";
-  out += r.allow;
-  out +=
-      "\r\nAccess-Control-Allow-Headers: "
-      "Cairn-Min-Revision, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Fence, "
-      "Last-Event-ID, traceparent, tracestate, Cairn-Timeout, Authorization\r\n"
-      "Access-Control-Max-Age: 600\r\n";
-}
-
-void append_served(std::string& out, const kv::Served& served) {
-  out += "Cairn-Read-Path: ";
-  out += kv::name_of(served.path);
-  if (served.age) {
-    out += "\r\nCairn-Max-Age: ";
-    append_signed(out, served.age->count());
-  }
-  out += "\r\n";
+  head.add("Access-Control-Allow-Methods", r.allow);
+  head.add("Access-Control-Allow-Headers",
+           "Cairn-Min-Revision, Content-Type, Idempotency-Key, If-Match, If-None-Match, If-Fence, "
+           "Last-Event-ID, traceparent, tracestate, Cairn-Timeout, Authorization");
+  head.add("Access-Control-Max-Age", "600");
 }
 
 // A phase may have come from a peer, so only bytes that cannot end the field or a part of it pass.
@@ -126,9 +79,8 @@ void append_timing_text(std::string& out, std::string_view text, bool quoted) {
   }
 }
 
-void append_server_timing(std::string& out, const kv::Timing* timing,
-                          std::chrono::microseconds total) {
-  out += "Server-Timing: ";
+std::string server_timing(const kv::Timing* timing, std::chrono::microseconds total) {
+  std::string out;
   if (timing != nullptr) {
     for (const kv::Phase& phase : timing->phases) {
       append_timing_text(out, phase.name, false);
@@ -144,76 +96,57 @@ void append_server_timing(std::string& out, const kv::Timing* timing,
   }
   out += "total;dur=";
   append_milliseconds(out, total);
-  out += "\r\n";
+  return out;
+}
+
+/// Adds what the store has said beside the body.
+void add_store_fields(Head& head, const Response& r) {
+  if (r.etag) head.add("ETag", "\"", *r.etag, "\"");
+  if (r.revision != 0) head.add("Cairn-Revision", r.revision);
+  if (r.orders_writes) head.add("Cairn-Ordered-Writes", "true");
+  if (r.served) head.add("Cairn-Read-Path", kv::name_of(r.served->path));
+  if (r.served && r.served->age) head.add("Cairn-Max-Age", std::to_string(r.served->age->count()));
+  if (!r.leader.empty()) head.add("Cairn-Leader", r.leader);
+  if (r.took) head.add("Server-Timing", server_timing(r.timing.get(), *r.took));
 }
 
 }  // namespace
 
 void append_response(std::string& out, const Response& r, std::string_view date, bool head_only,
                      bool close) {
-  using namespace std::string_view_literals;  // A plain literal is measured at each call.
-  out += status_line(r.status);
-  out += "Date: "sv;
-  out += date;
-  out += "\r\n"sv;
-  out += cache_field(r);
-  const bool unchanged = r.status == 304;  // it has no body, and says nothing of one
-  if (!r.own_fields.empty()) {
-    out += r.own_fields;
-  } else if (!unchanged) {
-    out += type_fields(r.type);
-  }
-  if (r.etag) {
-    out += "ETag: \""sv;
-    append_number(out, *r.etag);
-    out += "\"\r\n"sv;
-  }
-  if (r.revision != 0) {
-    out += "Cairn-Revision: "sv;
-    append_number(out, r.revision);
-    out += "\r\n"sv;
-  }
-  if (r.orders_writes) out += "Cairn-Ordered-Writes: true\r\n"sv;
-  if (r.served) append_served(out, *r.served);
-  if (!r.leader.empty()) {
-    out += "Cairn-Leader: "sv;
-    out += r.leader;
-    out += "\r\n"sv;
-  }
-  if (r.took) append_server_timing(out, r.timing.get(), *r.took);
-  if (r.status == 401) out += "WWW-Authenticate: Bearer realm=\"cairn\"\r\n"sv;
-  if (r.replayed) out += "Idempotency-Replayed: true\r\n"sv;
-  if (r.retry_after != 0) {
-    out += "Retry-After: "sv;
-    append_number(out, r.retry_after);
-    out += "\r\n"sv;
-  }
-  if (r.allow != nullptr) {
-    out += "Allow: "sv;
-    out += r.allow;
-    out += "\r\n"sv;
-  }
-  if (!r.origin.empty()) append_page_fields(out, r);
-  if (close) out += "Connection: close\r\n"sv;
+  Head head;
+  head.result(static_cast<unsigned>(r.status));
+  head.add("Date", date);
+  head.add("Cache-Control", cache_rule(r));
+  const bool unchanged = r.status == 304;  // It has no body, and says nothing of one.
+  for (const Field& field : r.own_fields) head.add(field.name, field.value);
+  if (r.own_fields.empty() && !unchanged) add_type(head, r.type);
+  add_store_fields(head, r);
+  if (r.status == 401) head.add("WWW-Authenticate", "Bearer realm=\"cairn\"");
+  if (r.replayed) head.add("Idempotency-Replayed", "true");
+  if (r.retry_after != 0) head.add("Retry-After", r.retry_after);
+  if (r.allow != nullptr) head.add("Allow", r.allow);
+  if (!r.origin.empty()) add_page_fields(head, r);
+  head.keep_alive(!close);
   if (r.stream) {
-    out += r.until_close ? "\r\n"sv : "Transfer-Encoding: chunked\r\n\r\n"sv;
-    return;
+    head.chunked(!r.until_close);
+  } else if (!unchanged) {
+    head.content_length(r.body.size());
   }
-  if (!unchanged) {
-    out += "Content-Length: "sv;
-    append_number(out, r.body.size());
-    out += "\r\n"sv;
-  }
-  out += "\r\n"sv;
+  append_head(out, head);
   if (!head_only) out += r.body;
 }
 
+void append_continue(std::string& out) {
+  Head head;
+  head.result(boost::beast::http::status::continue_);
+  append_head(out, head);
+}
+
 void append_chunk(std::string& out, std::string_view piece) {
-  char size[20];
-  std::snprintf(size, sizeof size, "%zx\r\n", piece.size());
-  out += size;
-  out += piece;
-  out += "\r\n";
+  if (piece.empty()) return append_buffers(out, boost::beast::http::make_chunk_last());
+  append_buffers(
+      out, boost::beast::http::make_chunk(boost::asio::const_buffer(piece.data(), piece.size())));
 }
 
 std::string imf_date(std::int64_t unix_seconds) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -13,6 +14,10 @@
 namespace cairn::http {
 
 enum class ContentType : std::uint8_t { kJson, kProblem, kBytes, kMetrics, kEvents };
+
+struct Field {
+  std::string_view name, value;
+};
 
 /// A body that is made piece by piece, as fast as the client takes it.
 class BodyStream {
@@ -43,8 +48,8 @@ struct Response {
   kv::TimingPtr timing{};              // the store's part of Server-Timing
   /// The time from the whole request to this answer, if the client asked for Server-Timing.
   std::optional<std::chrono::microseconds> took{};
-  /// Whole header lines that replace those of `type`. They must outlive the response.
-  std::string_view own_fields{};
+  /// These replace the fields of `type`, and must outlive the response.
+  std::span<const Field> own_fields{};
   std::string leader{};  // Cairn-Leader; empty: none
   /// The body tells of time that is left, so it changes while its ETag does not.
   bool counts_down = false;
@@ -54,6 +59,9 @@ struct Response {
 /// GET). `date` is an IMF-fixdate.
 void append_response(std::string& out, const Response& response, std::string_view date,
                      bool head_only, bool close);
+
+/// Appends the interim answer that invites a request's body.
+void append_continue(std::string& out);
 
 /// One piece of a streamed body; an empty one is its end.
 void append_chunk(std::string& out, std::string_view piece);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "http/text/encodings.h"
+#include "http/text/json_text.h"
 
 namespace cairn::http {
 namespace {
@@ -40,6 +41,11 @@ Target split_target(std::string_view target) noexcept {
   const std::size_t mark = target.find('?');
   if (mark == std::string_view::npos) return {target, {}};
   return {target.substr(0, mark), target.substr(mark + 1)};
+}
+
+bool has_only_target_bytes(std::string_view text) noexcept {
+  const auto is_allowed = [](unsigned char c) { return c > 0x20 && c != 0x7F && c != '#'; };
+  return std::ranges::all_of(text, is_allowed) && is_utf8(text);
 }
 
 }  // namespace cairn::http

@@ -23,4 +23,7 @@ struct Target {
 /// Splits at the first "?".
 [[nodiscard]] Target split_target(std::string_view target) noexcept;
 
+/// Says whether the text is UTF-8, and has no byte that a target must percent-encode.
+[[nodiscard]] bool has_only_target_bytes(std::string_view text) noexcept;
+
 }  // namespace cairn::http

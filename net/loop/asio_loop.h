@@ -24,7 +24,7 @@ class io_context;
 
 namespace cairn::net {
 
-class Poller;
+class Turns;
 struct HostPort;
 struct LookupResult;
 
@@ -55,8 +55,8 @@ class AsioLoop final : public wal::Executor, public Clock {
   void stop();
   /// After stop(): runs, on the caller's thread, the Asio handlers that have become ready since.
   void run_leftovers();
-  /// The poller and the context outlive the thread. What uses them must go before the loop does.
-  [[nodiscard]] Poller& poller();
+  /// The turns and the context outlive the thread. What uses them must go before the loop does.
+  [[nodiscard]] Turns& turns();
   /// Handlers on the context cannot wait for the turn, so from this call on it is never borrowed.
   [[nodiscard]] boost::asio::io_context& context();
   /// Says whether this is the loop's own thread, or one that has borrowed its turn.

@@ -192,7 +192,7 @@ class AsioTransport::Impl : public std::enable_shared_from_this<Impl> {
 
   void announce(const Connection& connection) {
     if (stopped_) return;
-    const Socket& socket = connection.stream->socket();
+    const SocketView socket = connection.stream->socket();
     socket.set_dead_peer_timeout(limits_.peer_timeout);
     if (connection.dialled && !socket.local_address().is_loopback()) has_remote_peer_ = true;
     callbacks_.on_open(connection.id, connection.dialled);

@@ -46,7 +46,7 @@ class FrameStream final : private Stream::Owner, public std::enable_shared_from_
   [[nodiscard]] const TlsSession* tls() const { return stream_.tls(); }
   [[nodiscard]] bool uses_tls() const { return stream_.uses_tls(); }
   void allow_frames(std::size_t bytes_max) { reader_.allow_frames(bytes_max); }
-  [[nodiscard]] const Socket& socket() const { return stream_.socket(); }
+  [[nodiscard]] SocketView socket() const { return stream_.socket(); }
   void prioritise() { stream_.prioritise(); }
   [[nodiscard]] bool is_finding_address() const { return stream_.is_finding_address(); }
   void retry_send() { stream_.retry_send(); }

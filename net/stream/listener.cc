@@ -1,14 +1,17 @@
 #include "net/stream/listener.h"
 
 #include <algorithm>
+#include <boost/asio/basic_socket_acceptor.hpp>
+#include <boost/asio/generic/raw_protocol.hpp>
 #include <cerrno>
 #include <chrono>
 #include <optional>
 #include <utility>
 
 #include "net/address.h"
+#include "net/loop/asio_socket.h"
 #include "net/loop/name_lookup.h"
-#include "net/loop/poller.h"
+#include "net/loop/turns.h"
 
 namespace cairn::net {
 namespace {
@@ -17,14 +20,26 @@ namespace {
 constexpr std::chrono::seconds kOwnNameTimeout{12};
 constexpr std::chrono::seconds kOwnNameCheckEvery{5};
 
+/// Asio must not take it for a stream: on Windows it waits for those by a read of no bytes, which a
+/// listening socket refuses.
+using AsioAcceptor = boost::asio::basic_socket_acceptor<boost::asio::generic::raw_protocol,
+                                                        boost::asio::io_context::executor_type>;
+
 }  // namespace
 
 /// Accepts one connection a turn, so that a flood of new ones does not starve those that are open.
-class Listener::Acceptor final : public Poller::Watcher,
-                                 public std::enable_shared_from_this<Acceptor> {
+class Listener::Acceptor final : public std::enable_shared_from_this<Acceptor> {
  public:
-  Acceptor(AsioLoop& loop, Socket socket, std::optional<HostPort> name)
-      : loop_(loop), poller_(loop.poller()), socket_(std::move(socket)), name_(std::move(name)) {}
+  Acceptor(AsioLoop& loop, std::optional<HostPort> name) : loop_(loop), name_(std::move(name)) {}
+
+  /// Gives up the present socket for this one, unless Asio refuses it.
+  [[nodiscard]] boost::system::error_code take(Socket socket) {
+    auto next = std::make_unique<AsioAcceptor>(loop_.turns().context());
+    if (const auto error = hand_over(std::move(socket), *next)) return error;
+    acceptor_ = std::move(next);
+    awaits_connection_ = false;
+    return {};
+  }
 
   void start(Accepted accepted, NameChecked checked) {
     accepted_ = std::move(accepted);
@@ -40,20 +55,21 @@ class Listener::Acceptor final : public Poller::Watcher,
   }
 
   void stop() noexcept {
-    if (std::exchange(watched_, false)) poller_.remove(socket_.descriptor());
-    socket_.close();
+    acceptor_.reset();
     lookup_.reset();
   }
 
  private:
+  [[nodiscard]] SocketAddress address() const { return view_of(*acceptor_).local_address(); }
+
   void check_name_after(std::chrono::seconds delay) {
     loop_.call_after(delay, [this, weak = weak_from_this()] {
       const auto alive = weak.lock();
-      if (!alive || !socket_.is_open()) return;
+      if (!alive || !acceptor_) return;
       lookup_ = loop_.look_up(*name_, [this](const LookupResult& found) {
         check_name_after(kOwnNameCheckEvery);
         std::string trouble = follow_name(found);
-        if (checked_) checked_(socket_.local_address(), std::move(trouble));
+        if (checked_) checked_(address(), std::move(trouble));
       });
     });
   }
@@ -61,21 +77,30 @@ class Listener::Acceptor final : public Poller::Watcher,
   /// Returns why the port stays at an address that the name may no longer have.
   std::string follow_name(const LookupResult& found) {
     if (found.error) return "its name does not resolve: " + found.error.message();
-    const auto own =
-        std::ranges::find(found.addresses, socket_.local_address().host(), &SocketAddress::host);
+    const auto own = std::ranges::find(found.addresses, address().host(), &SocketAddress::host);
     if (own != found.addresses.end()) return {};
     const SocketAddress wanted = listen_address(found.addresses);
     auto moved = Socket::listen(wanted);
-    if (!moved)
+    if (const auto error = moved ? take(std::move(*moved)) : moved.error())
       return "its name now leads to " + wanted.text() +
-             ", where it cannot listen: " + moved.error().message();
-    stop();
-    socket_ = std::move(*moved);
+             ", where it cannot listen: " + error.message();
     accept_soon();
     return {};
   }
 
-  void on_ready(Poller::Ready) override { accept_soon(); }
+  void await_connection() {
+    if (awaits_connection_) return;
+    const auto on_ready = [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (!self) return;
+      self->awaits_connection_ = false;
+      if (!self->accept_due_) self->accept();
+    };
+    acceptor_->async_wait(AsioAcceptor::wait_read, [&loop = loop_, on_ready](const auto& result) {
+      if (result != boost::asio::error::operation_aborted) loop.post(on_ready);
+    });
+    awaits_connection_ = true;
+  }
 
   void accept_soon() {
     if (accept_due_) return;
@@ -92,28 +117,25 @@ class Listener::Acceptor final : public Poller::Watcher,
 
   void accept() {
     accept_due_ = false;
-    if (!socket_.is_open() || held_) return;
-    watched_ = watched_ || poller_.add(socket_.descriptor(), shared_from_this());
-    if (!watched_) return pause();
-    auto connection = socket_.accept();
+    if (!acceptor_ || held_) return;
+    auto connection = Socket::accept(view_of(*acceptor_));
     if (connection) {
       accept_soon();  // This comes first, because the callback may throw.
       accepted_(std::move(*connection));
     } else if (connection.error().value() == EAGAIN) {
-      poller_.await(socket_.descriptor(), {.read = true});
+      await_connection();
     } else {
       pause();
     }
   }
 
   AsioLoop& loop_;
-  Poller& poller_;
-  Socket socket_;
-  const std::optional<HostPort> name_;  // none if the address cannot change
+  std::unique_ptr<AsioAcceptor> acceptor_;  // null once it is stopped
+  const std::optional<HostPort> name_;      // none if the address cannot change
   AsioLoop::Lookup lookup_;
   Accepted accepted_;
   NameChecked checked_;
-  bool watched_ = false;
+  bool awaits_connection_ = false;
   bool accept_due_ = false;
   bool held_ = false;
 };
@@ -129,7 +151,9 @@ boost::system::result<void> Listener::open(const std::string& address) {
   address_ = socket->local_address();
   parsed->port = address_.port();
   if (parsed->host == "localhost" || SocketAddress::of_literal(*parsed)) parsed.reset();
-  acceptor_ = std::make_shared<Acceptor>(loop_, std::move(*socket), std::move(parsed));
+  auto acceptor = std::make_shared<Acceptor>(loop_, std::move(parsed));
+  if (const auto error = acceptor->take(std::move(*socket))) return error;
+  acceptor_ = std::move(acceptor);
   return {};
 }
 

@@ -7,7 +7,7 @@
 namespace cairn::net {
 
 /// A stranger is on another machine, and has shown no certificate. `tls` is null without TLS.
-[[nodiscard]] inline bool is_stranger(const Socket& socket, const TlsSession* tls) {
+[[nodiscard]] inline bool is_stranger(SocketView socket, const TlsSession* tls) {
   return (tls == nullptr || !tls->peer_is_verified()) && !socket.peer_is_local();
 }
 

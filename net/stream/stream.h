@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "net/loop/asio_loop.h"
-#include "net/loop/poller.h"
 #include "net/loop/socket.h"
+#include "net/loop/turns.h"
 
 namespace cairn::net {
 
@@ -26,7 +26,7 @@ class TlsContext;
 class TlsLayer;
 class TlsSession;
 
-class Stream final : private Poller::Watcher {
+class Stream final : private Turns::Party {
  public:
   /// The stream's callbacks. None is called from inside a call to the stream, or after close().
   class Owner {
@@ -73,11 +73,9 @@ class Stream final : private Poller::Watcher {
   [[nodiscard]] bool uses_tls() const { return tls_ != nullptr; }
   [[nodiscard]] bool connected() const { return state_ == State::kConnected; }
   /// Gives access to the options of a connected stream's socket.
-  [[nodiscard]] const Socket& socket() const { return socket_; }
-  /// Keeps a connected stream from waiting behind others; see Poller::prioritise().
-  void prioritise() {
-    if (connected()) poller_.prioritise(socket_.descriptor());
-  }
+  [[nodiscard]] SocketView socket() const;
+  /// Keeps the stream from waiting behind others; see Turns::prioritise().
+  void prioritise() { Turns::prioritise(*this); }
 
   // receive(), send() and notify_at_turn_end() do nothing unless the stream is connected.
 
@@ -97,7 +95,7 @@ class Stream final : private Poller::Watcher {
   /// Offers the unsent bytes to the kernel again. It reports room only once a third of its buffer
   /// is free, so without this bytes_sent() cannot tell a slow reader from a stalled one.
   void retry_send() {
-    if (connected() && awaits_room_) submit_send();
+    if (connected() && awaits_room_) write_soon();
   }
   /// Fails the stream if the other machine has stopped acknowledging what is sent to it. A server
   /// calls this regularly, because keep-alive probes watch only a quiet connection.
@@ -106,46 +104,48 @@ class Stream final : private Poller::Watcher {
   /// Shuts down the write side; reading continues. Returns false if the connection is gone.
   bool end_output();
   /// Closes at once and drops what is unsent.
-  void close() noexcept;
+  void close() noexcept override;
 
  private:
   friend class TlsLayer;
   enum class State { kNew, kDialling, kSecuring, kConnected, kClosed };
   struct Dial;
-  struct Gather;
+  struct Wire;
 
-  void on_ready(Poller::Ready ready) override;
-  void on_receive_result(int result) override;
-  void on_send_result(int result) override;
+  std::size_t read(Turns::Input input) override;
   void on_turn_end() override;
+  void write() override;
+  void await_input() override;
 
-  [[nodiscard]] bool watch(const Socket& socket);
-  void drop(Socket& socket) noexcept;
+  [[nodiscard]] std::shared_ptr<Party> as_party();
+  /// Returns a handler for Asio, which has `step` run in a turn unless the stream is closed by
+  /// then.
+  [[nodiscard]] auto in_turn(auto step);
   /// Runs `step` after the delay, unless the dial has ended.
   void continue_dial_after(std::chrono::milliseconds delay, std::function<void()> step);
   void look_up(const HostPort& name);
-  void end_dial() noexcept;
   void connect_to(std::vector<SocketAddress> addresses);
   void connect_to_next();
-  void finish_connect();
+  void finish_connect(std::size_t attempt, boost::system::error_code result);
   void announce_connected();
-  void choose_by_first_byte();
+  [[nodiscard]] bool choose_by_first_byte();
   void receive_from_socket(std::span<char> space);
   void send_to_socket(std::span<std::string> pieces);
   void request_turn_end();
   [[nodiscard]] std::size_t unsent_through_tls() const;
-  void submit_receive();
-  void await_input();
-  void submit_send();
+  void expect_input();
+  [[nodiscard]] Turns::Input read_now();
+  void write_soon();
+  void await_room();
   void fail(const char* reason);
   void fail_soon(const char* reason);
 
   AsioLoop& loop_;
-  Poller& poller_;
+  Turns& turns_;
   Owner& owner_;
   std::weak_ptr<void> holder_;
   State state_ = State::kNew;
-  Socket socket_;
+  std::unique_ptr<Wire> wire_;  // the socket, while it is open
   std::unique_ptr<Dial> dial_;
   std::unique_ptr<TlsLayer> tls_;
   std::chrono::steady_clock::time_point next_peer_check_{};
@@ -153,18 +153,15 @@ class Stream final : private Poller::Watcher {
   bool may_be_plain_ = false;          // Plaintext is allowed, and no byte has arrived yet.
   std::shared_ptr<void> plain_count_;  // See TlsContext::count_plain_connection().
 
-  std::span<char> space_;           // empty unless a receive() is pending
-  bool receive_submitted_ = false;  // A read is queued in the poller.
-  bool readable_ = false;           // Bytes may be waiting.
-  bool end_seen_ = false;           // EOF follows the bytes that are waiting.
+  std::span<char> space_;       // empty unless a receive() is pending
+  bool expects_input_ = false;  // A call of read() is on its way.
 
   std::span<std::string> pieces_;
-  std::size_t offset_ = 0;   // bytes of the first piece that have been sent
-  std::size_t offered_ = 0;  // bytes passed to the last send call
+  std::size_t offset_ = 0;  // bytes of the first piece that have been sent
   std::size_t unsent_ = 0;
   std::uint64_t bytes_sent_ = 0;
-  std::unique_ptr<Gather> gather_;  // made by the first send() of several pieces
   bool awaits_room_ = false;
+  bool asio_awaits_room_ = false;  // This wait outlasts a retry_send().
   bool awaits_turn_end_ = false;
   bool owner_awaits_turn_end_ = false;
 };

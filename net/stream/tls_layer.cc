@@ -42,7 +42,7 @@ void TlsLayer::step_aside() {
   if (!pieces_.empty())
     stream_.send_to_socket(pieces_);
   else if (ending_)
-    stream_.socket_.end_output();
+    stream_.socket().end_output();
 }
 
 /// Runs a handshake step off the event loop. Anybody can make a server compute handshakes, and that
@@ -178,7 +178,7 @@ void TlsLayer::write_wire() {
   if (may_write && ending_ && pieces_.empty()) session.end_output();
   records_.swap(session.output());
   if (!records_.empty()) return stream_.send_to_socket({&records_, 1});
-  if (ending_ && (ready_ || failure_ != nullptr)) stream_.socket_.end_output();
+  if (ending_ && (ready_ || failure_ != nullptr)) stream_.socket().end_output();
 }
 
 /// Counts plaintext as sent while its records are written, and all of it only after the last byte.

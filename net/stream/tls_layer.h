@@ -1,5 +1,5 @@
 // The TLS layer between a Stream's owner and its socket. The TlsSession works only on memory
-// buffers, so socket reads and writes still go through the poller's batches.
+// buffers, so socket reads and writes are still made in the loop's turns.
 #pragma once
 
 #include <cstddef>

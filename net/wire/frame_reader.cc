@@ -54,9 +54,9 @@ std::size_t FrameReader::capacity_needed() const {
 }
 
 void FrameReader::reallocate(std::size_t capacity) {
-  // A new buffer is zeroed, because Valgrind does not see io_uring fill it.
-  auto fresh = capacity == usual_capacity_ && usual_buffer_ ? std::move(usual_buffer_)
-                                                            : std::make_unique<char[]>(capacity);
+  auto fresh = capacity == usual_capacity_ && usual_buffer_
+                   ? std::move(usual_buffer_)
+                   : std::make_unique_for_overwrite<char[]>(capacity);
   std::copy(buffer_.get() + begin_, buffer_.get() + end_, fresh.get());
   if (capacity_ == usual_capacity_) usual_buffer_ = std::move(buffer_);
   buffer_ = std::move(fresh);

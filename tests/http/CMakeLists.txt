@@ -1,12 +1,11 @@
 cairn_test(http_test
   LIBS cairn::http Boost::json Boost::headers Threads::Threads
   SOURCES
-    chunk_reader_test.cc
+    chunks_test.cc
     fake_backend.cc
-    head_check_test.cc
+    heads_test.cc
     head_mutation_test.cc
     json_text_test.cc
-    known_head_test.cc
     member_routes_test.cc
     node_routes_test.cc
     params_test.cc

@@ -1,5 +1,5 @@
-// Mutated heads: what the check lets through, a second, plain reading of the rules finds fine as
-// well, and Beast reads alike.
+// Mutated heads: what the reader lets through, a second, plain reading of the rules finds fine as
+// well.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -8,8 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "http/wire/beast_head.h"
-#include "http/wire/head_check.h"
+#include "http/wire/request_reader.h"
 
 namespace cairn::http {
 namespace {
@@ -100,6 +99,21 @@ std::string trimmed(const std::string& text) {
   return text.substr(from, text.find_last_not_of(" \t") - from + 1);
 }
 
+struct CheckedHead {
+  bool http_1_0 = false;
+  bool chunked = false;
+  std::uint64_t content_length = 0;
+};
+
+/// Finds out by which framing the reader takes the body of the head that it has just accepted.
+CheckedHead framing_of(RequestReader& reader, bool is_whole) {
+  CheckedHead head{.chunked = !is_whole && reader.may_lack_more_than(1U << 30)};
+  static const std::string kLongestBody(1U << 20, 'v');
+  if (!is_whole && !head.chunked) head.content_length = reader.next(kLongestBody).consumed;
+  head.http_1_0 = reader.take().http_1_0;
+  return head;
+}
+
 // The rules once more, read plainly. Empty: an honest head; else what is wrong with it.
 std::string complaint(const std::string& head, const CheckedHead& read) {
   for (std::size_t i = 0; i < head.size(); ++i) {
@@ -145,25 +159,21 @@ TEST(HeadMutation, Accepted_IsFineForASecondReader) {
   std::mt19937_64 random(seed);
   const ServerOptions limits;
   const HostPolicy policy({}, {});
-  int accepted = 0, beast_refused = 0;
+  int accepted = 0;
   for (int round = 0; round < 200'000; ++round) {
     const std::string text = mutated(random);
-    HeadScanner scanner(limits);
-    if (scanner.scan(text) != HeadScanner::Result::kDone) continue;
-    const std::string head = text.substr(0, scanner.size());
-    const HeadVerdict verdict = check_head(head, limits, policy);
-    if (verdict.refusal) continue;
+    const std::size_t end = text.find("\r\n\r\n");
+    if (end == std::string::npos || text.starts_with('\r')) continue;
+    const std::string head = text.substr(0, end + 4);
+    RequestReader reader(limits, policy);
+    const RequestReader::Step step = reader.next(head);
+    if (step.event == RequestReader::Event::kRefused) continue;
     ++accepted;
-    ASSERT_EQ(complaint(head, verdict.head), "") << "round " << round << ":\n" << head;
-    Request request;
-    if (const auto refusal = parse_head(head, verdict.head, request)) {
-      ++beast_refused;
-      // Never because the two read the framing in two ways: then the check is at fault.
-      ASSERT_NE(refusal->detail, "the head can be read in two ways") << head;
-    }
+    ASSERT_EQ(step.consumed, head.size()) << "round " << round << ":\n" << head;
+    const CheckedHead read = framing_of(reader, step.event == RequestReader::Event::kRequest);
+    ASSERT_EQ(complaint(head, read), "") << "round " << round << ":\n" << head;
   }
   EXPECT_GT(accepted, 10'000);
-  EXPECT_LT(beast_refused, accepted / 4);
 }
 
 }  // namespace

@@ -25,7 +25,7 @@ class Hostile : public ServerTest {
   }
 };
 
-// Hazard H1. head_check_test.cc has the whole table of such heads.
+// Hazard H1. heads_test.cc has the whole table of such heads.
 TEST_F(Hostile, UnclearFraming_IsAnsweredAndClosed) {
   start();
   const std::string smuggled = request("DELETE", "/v1/kv/victim");

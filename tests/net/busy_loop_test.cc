@@ -1,7 +1,5 @@
-// An event loop that polls after its messages. They come from an eventfd, which Windows lacks.
+// An event loop that polls after its messages.
 #include <gtest/gtest.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -14,33 +12,37 @@
 #include <utility>
 
 #include "net/loop/asio_loop.h"
-#include "net/loop/poller.h"
+#include "net/loop/turns.h"
 #include "tests/net/on_loop.h"
 
 namespace cairn::net::test {
 namespace {
 
-/// A descriptor that is ready again as soon as it has been served, while `goes_on` says so.
-struct EndlessMessages final : Poller::Watcher {
+/// A stream that has input again as soon as it has been read, while `goes_on` says so.
+struct EndlessMessages final : Turns::Party, std::enable_shared_from_this<EndlessMessages> {
   EndlessMessages(AsioLoop& loop, std::function<bool()> condition)
-      : poller(loop.poller()), goes_on(std::move(condition)) {}
-  ~EndlessMessages() { ::close(number); }
-  void on_ready(Poller::Ready) override {
-    if (!goes_on()) return;
-    EXPECT_EQ(::eventfd_write(number, 1), 0);
-    poller.await(number, {.read = true});
+      : turns(loop.turns()), goes_on(std::move(condition)) {}
+  std::size_t read(Turns::Input) override {
+    if (goes_on()) turns.await_input_soon(*this);
+    return 1;
   }
+  void await_input() override {
+    boost::asio::post(turns.context(), [this] { turns.arrived(weak_from_this(), {}); });
+  }
+  void on_turn_end() override {}
+  void write() override {}
+  void close() noexcept override {}
 
-  Poller& poller;
+  Turns& turns;
   const std::function<bool()> goes_on;
-  const int number = ::eventfd(1, EFD_CLOEXEC);
 };
 
 class BusyLoop : public ::testing::Test {
  protected:
   void start(std::function<bool()> goes_on) {
     const auto messages = std::make_shared<EndlessMessages>(loop, std::move(goes_on));
-    ASSERT_TRUE(loop.poller().add(messages->number, messages));
+    loop.turns().join(messages);
+    loop.turns().await_input_soon(*messages);
     loop.start();
   }
   /// Sends messages until a poll has found one, and then says `goes_on`.

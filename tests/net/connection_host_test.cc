@@ -78,7 +78,7 @@ class ConnectionHosts : public testing::Test {
     return *all.back();
   }
   Admission dial() {
-    clients.push_back(Socket::connect(port->address()).value());
+    clients.push_back(dial_and_leave(port->address()));
     EXPECT_TRUE(told.wait("accepted", clients.size()));
     return on_loop(loop, [this] { return admissions.back(); });
   }
@@ -250,7 +250,7 @@ class ThreeHosts : public testing::Test {
   }
   Admission dial(Phase phase = Phase::kBusy) {
     on_loop(loops[0], [&] { next_phase = phase; });
-    clients.push_back(Socket::connect(port->address()).value());
+    clients.push_back(dial_and_leave(port->address()));
     EXPECT_TRUE(told.wait("accepted", clients.size()));
     for (AsioLoop& loop : loops) on_loop(loop, [] {});
     return last;

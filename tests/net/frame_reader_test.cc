@@ -70,14 +70,5 @@ TEST(FrameReader, Fault_IsNamed_AfterTheFramesBeforeIt) {
   EXPECT_STREQ(fault_of(sealed_frame(FrameDoor::kClient, 8)), "wrong_door");
 }
 
-TEST(FrameReader, ItsBufferIsInitialised_BecauseValgrindDoesNotSeeTheRingFillIt) {
-  for (int reuse = 0; reuse < 3; ++reuse) {
-    FrameReader reader(FrameDoor::kPeer, 1U << 20);
-    const std::span<char> space = reader.space();
-    EXPECT_EQ(std::ranges::count(space, '\0'), std::ssize(space));
-    std::ranges::fill(space, 'x');
-  }
-}
-
 }  // namespace
 }  // namespace cairn::net

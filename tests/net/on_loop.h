@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "net/loop/asio_loop.h"
+#include "net/loop/socket.h"
 
 namespace cairn::net::test {
 
@@ -23,6 +24,13 @@ auto on_loop(AsioLoop& loop, Work work) {
   auto done = task.get_future();
   loop.post([&task] { task(); });
   return done.get();
+}
+
+/// The connection comes about later, and nobody waits for it.
+inline Socket dial_and_leave(const SocketAddress& address) {
+  Socket socket = Socket::open(address.family()).value();
+  (void)::connect(socket.descriptor(), address.data(), address.size());
+  return socket;
 }
 
 /// Lines told by a loop, awaited by the test.

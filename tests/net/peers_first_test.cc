@@ -1,11 +1,9 @@
 // Peers' traffic does not wait behind clients': neither in a turn of the loop, nor on the way to a
 // peer that clients' requests are forwarded to (hazard O4).
 #include <gtest/gtest.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
+#include <boost/asio/io_context.hpp>
 #include <cstddef>
 #include <exception>
 #include <memory>
@@ -14,79 +12,69 @@
 #include <variant>
 #include <vector>
 
-#include "net/loop/poller.h"
+#include "net/loop/turns.h"
 #include "tests/net/peer_world.h"
 
 namespace cairn::net::test {
 namespace {
 
-/// One end of a socket pair. It writes down what happens to it, and reads for as long as it can.
-class Conversation final : public Poller::Watcher {
+/// A stream that writes down what happens to it.
+class Conversation final : public Turns::Party, public std::enable_shared_from_this<Conversation> {
  public:
-  Conversation(Poller& poller, std::string name, std::vector<std::string>& diary)
-      : poller_(poller), name_(std::move(name)), diary_(diary) {
-    EXPECT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends_.data()), 0);
-  }
-  ~Conversation() {
-    for (const int end : ends_) ::close(end);
-  }
+  Conversation(Turns& turns, std::string name, std::vector<std::string>& diary)
+      : turns_(turns), name_(std::move(name)), diary_(diary) {}
 
-  int socket() const { return ends_[0]; }
-  void arrives(std::size_t bytes) {
-    ASSERT_EQ(::write(ends_[1], buffer_.data(), bytes), static_cast<ssize_t>(bytes));
-    poller_.submit({SocketCall::Kind::kReceive, socket(), buffer_.data(), buffer_.size()});
-  }
+  void arrives(std::size_t bytes) { turns_.arrived(weak_from_this(), {.bytes = bytes}); }
 
  private:
-  void on_ready(Poller::Ready) override {}
-  void on_receive_result(int result) override {
-    EXPECT_GT(result, 0);
+  std::size_t read(Turns::Input input) override {
     diary_.push_back(name_ + " read");
+    return input.bytes;
   }
-  void on_turn_end() override {
-    poller_.submit({SocketCall::Kind::kSend, socket(), buffer_.data(), 1});
-  }
-  void on_send_result(int) override { diary_.push_back(name_ + " written"); }
+  void on_turn_end() override { turns_.write_soon(*this); }
+  void write() override { diary_.push_back(name_ + " written"); }
+  void await_input() override {}
+  void close() noexcept override {}
 
-  Poller& poller_;
+  Turns& turns_;
   const std::string name_;
   std::vector<std::string>& diary_;
-  std::array<int, 2> ends_{};
-  std::string buffer_ = std::string(32u << 10, 'x');
 };
 
 class PeersFirst : public testing::Test {
  protected:
-  PeersFirst() { poller_.prioritise(peer_->socket()); }
+  PeersFirst() { Turns::prioritise(*peer_); }
 
   std::shared_ptr<Conversation> open(const std::string& name) {
-    auto conversation = std::make_shared<Conversation>(poller_, name, diary_);
-    EXPECT_TRUE(poller_.add(conversation->socket(), conversation));
+    auto conversation = std::make_shared<Conversation>(turns_, name, diary_);
+    turns_.join(conversation);
     return conversation;
   }
   std::vector<std::string> turn() {
-    poller_.begin_turn();
-    poller_.end_turn();
+    turns_.begin_turn();
+    turns_.read_arrivals();
+    turns_.end_turn();
     return std::exchange(diary_, {});
   }
 
   std::vector<std::string> diary_;
-  Poller poller_{[] {}, [](std::exception_ptr) { ADD_FAILURE(); }};
+  boost::asio::io_context context_;
+  Turns turns_{context_, [] {}, [](const std::exception_ptr&) { ADD_FAILURE(); }};
   const std::shared_ptr<Conversation> peer_ = open("peer");
 };
 
 TEST_F(PeersFirst, APeerIsWrittenToAndReadBeforeClientsThatCameEarlier) {
   for (int i = 0; i < 20; ++i) open("client")->arrives(10);
   peer_->arrives(10);
-  poller_.notify_at_turn_end(peer_->socket());
+  turns_.notify_soon(*peer_);
   const std::vector<std::string> served = turn();
   ASSERT_EQ(served.size(), 22u);
-  EXPECT_EQ(served[0], "peer written");
-  EXPECT_EQ(served[1], "peer read");
+  EXPECT_EQ(served[0], "peer read");
+  EXPECT_EQ(served[1], "peer written");
 }
 
 TEST_F(PeersFirst, ABacklogOfClientsIsServedInOrderOverSeveralTurns_AndAPeerInEachOfThem) {
-  for (const auto& [bytes, per_turn] : {std::pair{10u, 128u}, std::pair{32u << 10, 16u}}) {
+  for (const auto& [bytes, per_turn] : {std::pair{10u, 128u}, std::pair{32u << 10, 8u}}) {
     std::vector<std::string> expected, clients;
     for (int i = 0; i < 200; ++i) {
       open(std::to_string(i))->arrives(bytes);

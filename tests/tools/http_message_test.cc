@@ -202,13 +202,13 @@ class Listening {
 TEST(HttpClient, NameWithSeveralAddresses_FirstThatAnswersIsTaken) {
   Listening gone, there;
   gone.close();
-  std::string error;
-  const int socket = begin_connect(std::vector{gone.address, there.address}, error);
-  ASSERT_GE(socket, 0) << error;
-  pollfd wait{socket, POLLOUT, 0};
-  EXPECT_EQ(::poll(&wait, 1, 10'000), 1);
-  EXPECT_EQ(connect_result(socket), "");
-  ::close(socket);
+  SocketLoop loop;
+  TcpSocket socket(loop);
+  socket.connect({gone.address, there.address});
+  ASSERT_TRUE(socket.wait(TcpSocket::For::kRoom,
+                          std::chrono::steady_clock::now() + std::chrono::seconds{10}));
+  EXPECT_EQ(socket.failure(), "");
+  EXPECT_EQ(socket.view().remote_address().text(), there.address.text());
 }
 
 }  // namespace

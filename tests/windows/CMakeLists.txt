@@ -22,7 +22,7 @@ target_link_libraries(cairn_certificates PRIVATE Boost::headers OpenSSL::Crypto)
 cairn_windows_test(net_test net LIBS cairn::net cairn::certificates OpenSSL::Crypto
   SOURCES address_test.cc asio_loop_test.cc asio_transport_test.cc codec_test.cc
     codec_hostile_test.cc connection_host_test.cc frame_reader_test.cc peer_handshake_test.cc
-    peer_set_test.cc peer_set_tcp_test.cc stream_test.cc tls_test.cc)
+    peer_set_test.cc peer_set_tcp_test.cc peers_first_test.cc stream_test.cc tls_test.cc)
 cairn_windows_test(kv_store_test kv/store LIBS cairn::kv cairn::kv_node cairn::kv_offline cairn::net
   SOURCES async_test.cc background_sync_test.cc backup_schedule_test.cc batch_test.cc
     callbacks_test.cc compression_test.cc direct_reads_test.cc follower_test.cc held_calls_test.cc

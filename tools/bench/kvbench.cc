@@ -1,6 +1,5 @@
 // kvbench: puts a store under load and says what it saw. The program's manners are here; a run is
 // tools/bench/session, a comparison of two tools/bench/verdicts/compare.
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,17 +25,10 @@
 #include "tools/lib/output/console.h"
 #include "tools/lib/port/program.h"
 #include "tools/lib/settings/environment.h"
+#include "wal/port/system.h"
 
 namespace cairn::tools::bench {
 namespace {
-
-void raise_file_limit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-    limit.rlim_cur = limit.rlim_max;
-    setrlimit(RLIMIT_NOFILE, &limit);
-  }
-}
 
 /// Takes the signals that tell the process to stop, so that no node or directory is left behind.
 /// Made before all other threads.
@@ -262,7 +254,7 @@ int kvbench_main(std::vector<std::string> arguments) {
   if (auto error = read_bench_options(settings, options)) return fail(kUsage, *error);
   if (auto why = why_unwritable(options.report)) return fail(kFailed, *why);
   std::signal(SIGPIPE, SIG_IGN);
-  raise_file_limit();
+  port::raise_file_limit();
   return run_session(options);
 }
 

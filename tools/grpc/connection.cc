@@ -1,19 +1,12 @@
 #include "tools/grpc/connection.h"
 
 #include <nghttp2/nghttp2.h>
-#include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include <algorithm>
 #include <array>
-#include <cerrno>
 #include <new>
-#include <system_error>
 #include <utility>
 
 #include "net/tls/tls_failures.h"
-#include "tools/lib/client/http_client.h"
 #include "tools/lib/text/units.h"
 
 namespace cairn::tools::grpc {
@@ -137,13 +130,19 @@ std::optional<std::string_view> Call::next_message() {
   return frame.message;
 }
 
-Connection::Connection(Endpoint endpoint, std::chrono::milliseconds lookup_timeout)
+Connection::Connection(SocketLoop& loop, Endpoint endpoint, std::function<void()> on_received,
+                       std::chrono::milliseconds lookup_timeout)
     : endpoint_(std::move(endpoint)),
       authority_(endpoint_.authority()),
+      loop_(loop),
+      socket_(std::make_unique<TcpSocket>(loop,
+                                          [this, then = std::move(on_received)](auto) {
+                                            receive();
+                                            if (then) then();
+                                          })),
       session_(SessionCallbacks::new_session(this)) {
-  std::string error;
-  socket_ = begin_connect(endpoint_, error, lookup_timeout);
-  if (socket_ < 0) fail(error);
+  socket_->connect(endpoint_, lookup_timeout);
+  if (!socket_->is_connecting()) fail(socket_->failure());
 }
 
 Connection::~Connection() {
@@ -154,7 +153,7 @@ Connection::~Connection() {
 void Connection::fail(const std::string& reason) {
   if (!failure_.empty()) return;
   failure_ = reason;
-  if (socket_ >= 0) ::close(std::exchange(socket_, -1));
+  socket_.reset();
   for (const auto& [stream, call] : calls_)
     if (!call->status_) call->status_ = {wire::Code::kUnavailable, failure_};
 }
@@ -197,20 +196,21 @@ void Connection::send_more(Call& call, std::string_view frames) {
 
 void Connection::receive() {
   if (!failure_.empty()) return;
+  has_received_ = true;
   if (!std::exchange(connected_, true)) {
-    if (const std::string error = connect_result(socket_); !error.empty()) return fail(error);
+    if (!socket_->failure().empty()) return fail(socket_->failure());
     if (!endpoint_.https) return;
     tls_ = std::make_unique<net::TlsSession>(endpoint_.tls, authority_);
     tls_->ask_for_http2();
     return decrypt({});
   }
   std::array<char, kReadBytes> buffer;
-  const ssize_t size = ::recv(socket_, buffer.data(), buffer.size(), 0);
-  if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (size <= 0 && !greeted_ && !tls_) return fail(kNoHttp2);
-  if (size < 0) return fail(std::generic_category().message(errno));
-  if (size == 0) return fail("the server closed the connection");
-  const std::string_view bytes(buffer.data(), static_cast<std::size_t>(size));
+  const TcpSocket::Transfer read = socket_->receive(buffer);
+  if (read.would_block) return;
+  if (read.bytes == 0 && !greeted_ && !tls_) return fail(kNoHttp2);
+  if (!read.error.empty()) return fail(read.error);
+  if (read.bytes == 0) return fail("the server closed the connection");
+  const std::string_view bytes(buffer.data(), read.bytes);
   tls_ ? decrypt(bytes) : take(bytes);
 }
 
@@ -245,21 +245,22 @@ void Connection::send() {
     tls_ ? tls_->write(bytes) : void(unsent_ += bytes);
   }
   if (tls_) unsent_ += std::exchange(tls_->output(), {});
-  if (unsent_.empty()) return;
-  const ssize_t sent = ::send(socket_, unsent_.data(), unsent_.size(), MSG_NOSIGNAL);
-  if (sent >= 0) unsent_.erase(0, static_cast<std::size_t>(sent));
-  // The next read reports the error, or the server's last words.
-  if (sent < 0 && errno != EAGAIN && errno != EINTR) unsent_.clear();
+  if (!unsent_.empty()) {
+    const TcpSocket::Transfer written = socket_->send(unsent_);
+    // After an error the next read reports it, or the server's last words.
+    unsent_.erase(0, written.error.empty() ? written.bytes : unsent_.size());
+  }
+  if (!unsent_.empty()) socket_->await(TcpSocket::For::kRoom);
+  socket_->await(TcpSocket::For::kInput);
 }
 
 void Connection::wait(std::chrono::steady_clock::time_point deadline) {
-  using std::chrono::milliseconds;
   send();
-  if (!failure_.empty()) return;
-  const auto left = std::chrono::ceil<milliseconds>(deadline - std::chrono::steady_clock::now());
-  pollfd ready{socket_, static_cast<short>(POLLIN | (wants_write() ? POLLOUT : 0)), 0};
-  if (::poll(&ready, 1, static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 60'000))) > 0)
-    receive();
+  has_received_ = false;
+  while (failure_.empty() && !has_received_) {
+    loop_.run_one(deadline);
+    if (std::chrono::steady_clock::now() >= deadline) break;
+  }
   send();
 }
 

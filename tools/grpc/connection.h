@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,7 +15,7 @@
 #include "http/etcd/wire/methods.h"
 #include "http/etcd/wire/status.h"
 #include "net/tls/tls_session.h"
-#include "tools/lib/client/http_client.h"
+#include "tools/lib/client/tcp_socket.h"
 
 struct nghttp2_session;
 
@@ -59,7 +60,9 @@ class Call {
 class Connection {
  public:
   /// Begins to connect. Calls may be started at once; they show the endpoint's token.
-  explicit Connection(Endpoint endpoint, std::chrono::milliseconds lookup_timeout = kLookupTimeout);
+  /// `on_received` runs in the loop after each read, and may destroy the connection.
+  Connection(SocketLoop& loop, Endpoint endpoint, std::function<void()> on_received,
+             std::chrono::milliseconds lookup_timeout = kLookupTimeout);
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -71,17 +74,13 @@ class Connection {
   void send_more(Call& call, std::string_view frames);
   void set_token(std::string token) { endpoint_.token = std::move(token); }
 
-  /// Call it when the socket is ready for anything. It reads once.
-  void receive();
-  /// Writes what it can. It does nothing before the first receive().
+  /// Writes what it can, and has the loop read the socket once it is ready.
   void send();
   /// Sends, and receives once if anything comes before the deadline.
   void wait(std::chrono::steady_clock::time_point deadline);
   /// Closes the socket, and ends each call with kUnavailable and this reason.
   void fail(const std::string& reason);
 
-  [[nodiscard]] int socket() const { return socket_; }
-  [[nodiscard]] bool wants_write() const { return !connected_ || !unsent_.empty(); }
   /// Says whether the server has shown that it speaks HTTP/2.
   [[nodiscard]] bool is_ready() const { return greeted_ && failure_.empty(); }
   [[nodiscard]] const std::string& failure() const { return failure_; }
@@ -89,12 +88,15 @@ class Connection {
  private:
   friend struct SessionCallbacks;
 
+  void receive();
   void decrypt(std::string_view records);
   void take(std::string_view bytes);
 
   Endpoint endpoint_;
   const std::string authority_;
-  int socket_ = -1;
+  SocketLoop& loop_;
+  std::unique_ptr<TcpSocket> socket_;  // null once it has failed
+  bool has_received_ = false;          // since wait() began
   bool connected_ = false, greeted_ = false;
   std::unique_ptr<net::TlsSession> tls_;
   nghttp2_session* session_ = nullptr;

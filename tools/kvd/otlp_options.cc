@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "http/wire/head_check.h"
+#include "http/wire/target.h"
 
 namespace cairn::tools {
 namespace {
@@ -26,7 +26,7 @@ std::optional<std::string> set_collector(OtlpOptions& otlp, const std::string& u
   const std::string path = url.substr(path_at);
   auto collector = parse_endpoint(origin);
   if (!collector) collector = parse_endpoint(origin + (https ? ":443" : ":80"));
-  if (!collector || !(path.empty() || http::is_path_target(path))) return complaint;
+  if (!collector || path.starts_with('?') || !http::has_only_target_bytes(path)) return complaint;
   otlp.collector = std::move(*collector);
   otlp.path = path.size() > 1 ? path : "/v1/traces";
   return std::nullopt;

@@ -76,7 +76,8 @@ std::int64_t EtcdClient::revision() {
 grpc::Connection& EtcdClient::connection() {
   if (connection_) return *connection_;
   ++connections_;
-  connection_ = std::make_unique<grpc::Connection>(access_.endpoints[current_], access_.timeout);
+  connection_ = std::make_unique<grpc::Connection>(loop_, access_.endpoints[current_], nullptr,
+                                                   access_.timeout);
   if (!access_.user.empty()) sign_in();
   return *connection_;
 }

@@ -78,6 +78,7 @@ class EtcdClient {
   std::size_t current_ = 0;
   std::uint64_t cluster_ = 0;
   std::uint64_t connections_ = 0;
+  SocketLoop loop_;
   std::unique_ptr<grpc::Connection> connection_;
 };
 

@@ -48,7 +48,7 @@ class Call final : public Exchange {
   [[nodiscard]] bool needs_leader() const { return needs_leader_; }
   /// Says whether a serializable read here has all the writes that this node has answered.
   [[nodiscard]] bool may_read_locally() const;
-  [[nodiscard]] const net::Socket& socket() const { return stream_.socket(); }
+  [[nodiscard]] net::SocketView socket() const { return stream_.socket(); }
   /// Returns how long one request to the store may take.
   [[nodiscard]] kv::Timeout timeout() const { return timeout_; }
   /// Without a revision it names the newest that this node has applied.

@@ -1,6 +1,8 @@
 // The JSON gateway on HTTP/1.1. A connection has one call at a time.
-#include <algorithm>
+#include <boost/algorithm/string/case_conv.hpp>
+#include <locale>
 #include <utility>
+#include <vector>
 
 #include "http/etcd/transport/protocol.h"
 #include "http/wire/request_reader.h"
@@ -10,21 +12,12 @@ namespace {
 
 constexpr std::int32_t kOnlyCall = 1;
 
-/// `bytes` begin with a head that the reader has accepted, so each line is a name and a value.
-CallHead fields_of(std::string_view bytes) {
+CallHead head_with(const std::vector<Field>& fields) {
   CallHead head{.format = wire::Format::kJson};
-  bytes = bytes.substr(0, bytes.find("\r\n\r\n"));
-  // An empty line may stand before the request's own.
-  for (std::size_t end = bytes.find('\r', 2); end != std::string_view::npos;) {
-    bytes.remove_prefix(end + 2);
-    end = bytes.find('\r');
-    std::string name(bytes.substr(0, bytes.find(':')));
-    for (char& c : name)
-      if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    std::string_view value = bytes.substr(0, end).substr(name.size() + 1);
-    value.remove_prefix(std::min(value.find_first_not_of(" \t"), value.size()));
-    head.read_field(name, value.substr(0, value.find_last_not_of(" \t") + 1));
-  }
+  for (const Field& field : fields)
+    head.read_field(
+        boost::algorithm::to_lower_copy(std::string(field.name), std::locale::classic()),
+        field.value);
   return head;
 }
 
@@ -56,14 +49,14 @@ class LaterBody final : public BodyStream {
 class GatewayProtocol final : public Protocol {
  public:
   GatewayProtocol(Owner& owner, const ServerOptions& limits, const HostPolicy& policy)
-      : Protocol(owner, limits), reader_(limits, policy) {}
+      : Protocol(owner, limits), reader_(limits, policy, &fields_) {}
 
   std::size_t consume(std::string_view bytes) override {
     if (closing_) return bytes.size();
     if (has_calls()) return 0;
     const bool had_head = partial() == Partial::kBody;
     const RequestReader::Step step = reader_.next(bytes);
-    if (!had_head && partial() == Partial::kBody) head_ = fields_of(bytes);
+    if (!had_head && partial() == Partial::kBody) head_ = head_with(fields_);
     if (step.event == RequestReader::Event::kRequest) {
       begin_call(reader_.take());
     } else if (step.event == RequestReader::Event::kContinue) {
@@ -82,7 +75,7 @@ class GatewayProtocol final : public Protocol {
   }
 
   void produce(std::string& out) override {
-    if (std::exchange(continue_due_, false)) out += "HTTP/1.1 100 Continue\r\n\r\n";
+    if (std::exchange(continue_due_, false)) append_continue(out);
     Exchange* const call = find(kOnlyCall);
     if (call == nullptr) return;
     Exchange::Flow& flow = flow_of(*call);
@@ -153,6 +146,7 @@ class GatewayProtocol final : public Protocol {
     return reader_.phase() == RequestReader::Phase::kHead ? Partial::kHead : Partial::kBody;
   }
 
+  std::vector<Field> fields_;
   RequestReader reader_;
   CallHead head_;  // of the request that is being read
   bool continue_due_ = false;

@@ -8,7 +8,7 @@
 #include "kv/command/requests/traits.h"
 #include "kv/node/replica/rpc/errors.h"
 #include "kv/store/host/host.h"
-#include "net/loop/poller.h"
+#include "net/loop/turns.h"
 
 namespace cairn::kv {
 
@@ -78,7 +78,7 @@ IoThread::IoThread(Host& host, std::size_t number, const SummaryBoard& board,
       gets_(host, *this),
       loop_(host.thread_name("io" + std::to_string(number)),
             [&host](std::exception_ptr what) { host.broken(std::move(what)); }) {
-  loop_.poller().after_each_turn([this] { hand_over_requests(); });
+  loop_.turns().after_each_turn([this] { hand_over_requests(); });
   loop_.post([this, name = host.thread_name("tls" + std::to_string(number))] {
     {
       const std::lock_guard lock(clock_mutex_);
@@ -110,7 +110,7 @@ std::chrono::nanoseconds IoThread::processor_time() const {
 
 void IoThread::ask(wal::Task task, std::size_t bytes) {
   requests_.push_back({std::move(task), bytes});
-  loop_.poller().ensure_turn();
+  loop_.turns().ensure_turn();
 }
 
 std::optional<Error> IoThread::admit(std::size_t bytes) {
@@ -167,7 +167,7 @@ Error IoThread::too_many_answers() {
 void IoThread::post(wal::Task task) {
   if (host_.loop().on_loop_thread()) {
     answers_.push_back(std::move(task));
-    return host_.loop().poller().ensure_turn();
+    return host_.loop().turns().ensure_turn();
   }
   const std::lock_guard lock(ending_);
   loop_.post(std::move(task));

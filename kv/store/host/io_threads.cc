@@ -9,7 +9,7 @@
 #include "kv/store/host/host.h"
 #include "kv/store/host/io_thread.h"
 #include "kv/store/host/lack_of_resources.h"
-#include "net/loop/poller.h"
+#include "net/loop/turns.h"
 #include "wal/port/mutex.h"
 
 namespace cairn::kv {
@@ -50,7 +50,7 @@ Result<std::vector<IoThread*>> IoThreads::start(std::size_t count) {
   host_.loop().post([this, &all, threads] {
     all.known_to_loop = threads;
     all.board.refresh(host_.node());
-    host_.loop().poller().after_each_turn([this, &all] {
+    host_.loop().turns().after_each_turn([this, &all] {
       all.board.refresh(host_.node());
       for (IoThread* const thread : all.known_to_loop) thread->end_nodes_turn();
     });
@@ -60,7 +60,7 @@ Result<std::vector<IoThread*>> IoThreads::start(std::size_t count) {
 }
 
 void IoThreads::stop() {
-  host_.loop().poller().after_each_turn(nullptr);
+  host_.loop().turns().after_each_turn(nullptr);
   const std::lock_guard lock(running_->mutex);
   running_->stopped = true;
   for (const auto& thread : running_->threads) thread->stop();

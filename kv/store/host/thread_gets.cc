@@ -8,7 +8,7 @@
 
 #include "kv/store/host/io_thread.h"
 #include "kv/store/host/store_impl.h"
-#include "net/loop/poller.h"
+#include "net/loop/turns.h"
 #include "wal/port/system.h"
 
 namespace cairn::kv {
@@ -98,7 +98,7 @@ void ThreadGets::gather(Get&& get) {
                      : gathered_.emplace_back(Batch{get.plan.group, timeout});
   batch.gets.push_back(std::move(get));
   ++waiting_;
-  thread_.loop().poller().ensure_turn();
+  thread_.loop().turns().ensure_turn();
 }
 
 void ThreadGets::ask_for_read_indexes() {

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <sys/socket.h>
 
-#include "net/port/socket_ring.h"
 #include "wal/port/files.h"
 
 namespace cairn::port {
@@ -27,10 +26,6 @@ int open_socket(int family, int type, int protocol) noexcept {
 
 int accept_socket(int listener) noexcept {
   return with_our_flags(::accept(listener, nullptr, nullptr));
-}
-
-std::unique_ptr<SocketRing> SocketRing::make() {
-  return nullptr;
 }
 
 }  // namespace cairn::port

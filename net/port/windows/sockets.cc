@@ -2,10 +2,7 @@
 #include "net/port/sockets.h"
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
-
-#include "net/port/socket_ring.h"
 
 namespace cairn::port {
 namespace {
@@ -34,24 +31,10 @@ int errno_of_socket(int error) noexcept {
       return EAFNOSUPPORT;
     case WSAECONNABORTED:
       return ECONNABORTED;
-    case WSAECONNREFUSED:
-      return ECONNREFUSED;
     case WSAECONNRESET:
       return ECONNRESET;
-    case WSAETIMEDOUT:
-      return ETIMEDOUT;
-    case WSAEHOSTUNREACH:
-      return EHOSTUNREACH;
-    case WSAENETUNREACH:
-      return ENETUNREACH;
     case WSAENETDOWN:
       return ENETDOWN;
-    case WSAENETRESET:
-      return ENETRESET;
-    case WSAENOTCONN:
-      return ENOTCONN;
-    case WSAESHUTDOWN:
-      return EPIPE;
     default:
       return EIO;
   }
@@ -71,10 +54,6 @@ int non_blocking(SOCKET socket) noexcept {
   u_long on = 1;
   if (socket != INVALID_SOCKET) ::ioctlsocket(socket, FIONBIO, &on);
   return checked(static_cast<int>(socket));
-}
-
-int at_most_int(std::size_t size) noexcept {
-  return static_cast<int>(std::min<std::size_t>(size, 1u << 30));
 }
 
 }  // namespace
@@ -116,45 +95,6 @@ int listen_socket(int socket, int backlog) noexcept {
   return ::listen(socket, -backlog) == 0 ? 0 : socket_error();
 }
 
-int connect_socket(int socket, const sockaddr* address, socklen_t size) noexcept {
-  const int error = ::connect(socket, address, size) == 0 ? 0 : socket_error();
-  return error == EAGAIN ? 0 : error;
-}
-
-/// getpeername() may name the other end before the connection stands.
-int connect_state(int socket) noexcept {
-  pollfd asked{static_cast<SOCKET>(socket), POLLOUT, 0};
-  if (::WSAPoll(&asked, 1, 0) <= 0) return EINPROGRESS;
-  int error = 0, size = sizeof error;
-  if (::getsockopt(socket, SOL_SOCKET, SO_ERROR, reinterpret_cast<char*>(&error), &size) != 0)
-    return socket_error();
-  return error == 0 && (asked.revents & POLLOUT) == 0 ? ECONNREFUSED : errno_of_socket(error);
-}
-
-std::ptrdiff_t receive(int socket, char* data, std::size_t size, bool peek) noexcept {
-  return checked(::recv(socket, data, at_most_int(size), peek ? MSG_PEEK : 0));
-}
-
-std::ptrdiff_t send(int socket, const char* data, std::size_t size) noexcept {
-  return checked(::send(socket, data, at_most_int(size), 0));
-}
-
-std::ptrdiff_t send(int socket, const msghdr& message) noexcept {
-  std::array<WSABUF, 1024> pieces;  // as many as POSIX systems take
-  const std::size_t count = std::min(message.msg_iovlen, pieces.size());
-  for (std::size_t i = 0; i < count; ++i)
-    pieces[i] = {ULONG(message.msg_iov[i].iov_len),
-                 static_cast<char*>(message.msg_iov[i].iov_base)};
-  DWORD sent = 0;
-  if (checked(::WSASend(socket, pieces.data(), DWORD(count), &sent, 0, nullptr, nullptr)) < 0)
-    return -1;
-  return sent;
-}
-
-int poll(pollfd* list, std::size_t count, int timeout_ms) noexcept {
-  return count == 0 ? 0 : checked(::WSAPoll(list, ULONG(count), timeout_ms));
-}
-
 void set_dead_peer_timeout(int socket, std::chrono::milliseconds timeout) noexcept {
   const int half_in_seconds = std::max(1, static_cast<int>(timeout.count() / 2000));
   set(socket, IPPROTO_TCP, TCP_MAXRT, 2 * half_in_seconds);
@@ -173,10 +113,6 @@ void set_keep_alive_timeout(int socket, std::chrono::seconds timeout) noexcept {
 
 bool is_peer_silent(int /*socket*/, std::chrono::seconds /*timeout*/) noexcept {
   return false;
-}
-
-std::unique_ptr<SocketRing> SocketRing::make() {
-  return nullptr;
 }
 
 }  // namespace cairn::port

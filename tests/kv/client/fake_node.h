@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "kv/native_protocol/messages.h"
-#include "net/port/sockets.h"
+#include "tests/net/has_input.h"
 
 namespace cairn::kv {
 
@@ -63,12 +63,14 @@ class FakeNode {
     const std::lock_guard lock(play_mutex_);
     std::string out;
     door::encode(reply, {map_.cluster_id, id_, latest_client_}, out);
-    (void)cairn::port::send(latest_socket_, out.data(), out.size());
+    boost::system::error_code gone;
+    boost::asio::write(*latest_socket_, boost::asio::buffer(out), gone);
   }
   /// Says whether it has dealt with all that has arrived. No connection may have ended.
   [[nodiscard]] bool is_idle() {
     const std::scoped_lock lock(busy_mutex_, mutex_);
-    return std::ranges::none_of(sockets_, [](const auto& one) { return has_input(*one, 0); });
+    return std::ranges::none_of(sockets_,
+                                [](const auto& one) { return net::test::has_input(*one, 0); });
   }
   [[nodiscard]] int requests() const { return requests_; }
   [[nodiscard]] int connections() const { return connections_; }
@@ -76,15 +78,10 @@ class FakeNode {
  private:
   using Socket = boost::asio::ip::tcp::socket;
 
-  static bool has_input(auto& socket, int wait_ms) {
-    pollfd wanted = cairn::port::poll_entry(static_cast<int>(socket.native_handle()), POLLIN);
-    return cairn::port::poll(&wanted, 1, wait_ms) != 0;
-  }
-
   /// Returns false once the node stops. Only on Linux does a shutdown of the socket end the wait.
   bool await_input(auto& socket) const {
     while (!stopping_)
-      if (has_input(socket, 50)) return true;
+      if (net::test::has_input(socket, 50)) return true;
     return false;
   }
 
@@ -130,7 +127,7 @@ class FakeNode {
         EXPECT_TRUE(door::decode_request(payload, request, refused));
         ++requests_;
         latest_client_ = client;
-        latest_socket_ = socket.native_handle();
+        latest_socket_ = &socket;
         const Action action = act(request);
         for (const door::Reply& reply : action.say) door::encode(reply, envelope, out);
         close = action.hang_up;
@@ -175,7 +172,7 @@ class FakeNode {
   std::shared_mutex busy_mutex_;  // shared while a frame is read and answered
   std::atomic<bool> stopping_{false};
   std::atomic<std::uint64_t> latest_client_{0};
-  std::atomic<int> latest_socket_{-1};
+  Socket* latest_socket_ = nullptr;
   std::atomic<int> requests_{0};
   std::atomic<int> connections_{0};
 };

@@ -30,8 +30,11 @@ class SlowNodes : public testing::TestWithParam<NodeNumber> {
   void pass(std::chrono::milliseconds span) {
     for (; span > 0ms; span -= 100ms) {
       clock_.advance(100ms);
-      for (ClientStats now = client.stats(); now.connections < now.dials;) now = client.stats();
-      while (!std::ranges::all_of(nodes_, &FakeNode::is_idle)) std::this_thread::yield();
+      // A call of the client may overtake its sockets, and an answer may cause a request.
+      for (int round = 0; round < 4; ++round) {
+        for (ClientStats now = client.stats(); now.connections < now.dials;) now = client.stats();
+        while (!std::ranges::all_of(nodes_, &FakeNode::is_idle)) std::this_thread::yield();
+      }
       while (const auto due = take_due()) nodes_[due->node - 1].say(due->reply);
     }
   }

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "kv/native_protocol/messages.h"
-#include "net/port/sockets.h"
+#include "tests/net/has_input.h"
 
 namespace cairn::kv {
 
@@ -92,8 +92,7 @@ class RawClient {
   bool fill(std::string& into) {
     std::size_t have = 0;
     while (have < into.size()) {
-      pollfd wait = cairn::port::poll_entry(static_cast<int>(socket_.native_handle()), POLLIN);
-      if (cairn::port::poll(&wait, 1, 10'000) <= 0) {
+      if (!net::test::has_input(socket_, 10'000)) {
         ADD_FAILURE() << "the node neither answers nor hangs up";
         return false;
       }

@@ -1,6 +1,7 @@
 """Bad input on every port, bad configuration: clear answers, and service for everybody else."""
 import os
 import random
+import resource
 import socket
 import subprocess
 import tempfile
@@ -138,6 +139,20 @@ class FewFiles(unittest.TestCase):
                 for s in idle:
                     s.close()
             self.assertIn("open files", node.log_text())
+
+    @unittest.skipIf("undefined" in os.environ.get("CAIRN_SANITIZE", ""),
+                     "UBSan opens a pipe to check a virtual call, and fails without a descriptor")
+    def test_NoDescriptorLeft_ConnectionsWait_AndAreServedLater(self):
+        with Cluster(1) as cluster:
+            node = cluster.nodes[0]
+            limits = resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE)
+            resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+            with socket.create_connection(("127.0.0.1", node.http_port), timeout=0.3) as waiting:
+                waiting.sendall(b"GET /livez HTTP/1.0\r\n\r\n")
+                self.assertRaises(TimeoutError, waiting.recv, 1)
+                resource.prlimit(node.process.pid, resource.RLIMIT_NOFILE, limits)
+                waiting.settimeout(30)
+                self.assertEqual(waiting.recv(12), b"HTTP/1.1 200")
 
 
 class BadConfiguration(unittest.TestCase):

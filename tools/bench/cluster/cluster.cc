@@ -1,11 +1,8 @@
 #include "tools/bench/cluster/cluster.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -85,21 +82,14 @@ bool has_ended(pid_t pid) {
 
 std::vector<std::uint16_t> free_ports(std::size_t count) {
   std::vector<std::uint16_t> ports;
-  for (std::size_t i = 0; i < count; ++i) {
-    const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const auto any_port = net::SocketAddress::of_literal({"127.0.0.1", 0});
+  while (any_port && ports.size() < count) {
+    auto socket = net::Socket::bind(*any_port);
+    if (!socket) break;
+    ports.push_back(socket->local_address().port());
     // The socket stays bound until the program ends, so that the system gives the port to nobody
     // else while a node is down. It never listens, so the node can bind the port too.
-    const int on = 1;
-    (void)::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof address;
-    if (::bind(socket, reinterpret_cast<sockaddr*>(&address), size) != 0 ||
-        ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &size) != 0) {
-      break;
-    }
-    ports.push_back(ntohs(address.sin_port));
+    socket->release();
   }
   return ports;
 }

@@ -1,18 +1,8 @@
 #include "tools/bench/cluster/relay.h"
 
-#include <arpa/inet.h>
-#include <fcntl.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <poll.h>
-#include <sys/prctl.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstring>
+#include <cstdio>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
@@ -28,19 +18,10 @@ constexpr std::size_t kWindowBytes = 16 << 20;
 /// A link is given its next piece a little early, so that it never stands idle.
 constexpr std::chrono::milliseconds kReadAhead{2};
 
-sockaddr_in loopback(std::uint16_t port) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  address.sin_port = htons(port);
-  return address;
-}
+using For = TcpSocket::For;
 
-int new_socket() {
-  const int socket = ::socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  const int on = 1;
-  ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  return socket;
+net::SocketAddress loopback(std::uint16_t port) {
+  return net::SocketAddress::of_literal({"127.0.0.1", port}).value_or(net::SocketAddress());
 }
 
 /// The inode of the loopback socket with this local port, as /proc names it; empty: none.
@@ -84,27 +65,17 @@ Relay::Relay(std::vector<Route> routes)
 
 Relay::~Relay() {
   stopping_ = true;
-  wake();
+  sockets_.wake();
   if (thread_.joinable()) thread_.join();
-  for (Link& link : links_) close(link);
-  for (const int socket : listeners_) ::close(socket);
-  for (const int end : wake_pipe_) {
-    if (end >= 0) ::close(end);
-  }
 }
 
 std::string Relay::start() {
-  if (::pipe2(wake_pipe_, O_NONBLOCK | O_CLOEXEC) != 0) return std::strerror(errno);
   for (const Route& route : routes_) {
-    const int socket = new_socket();
-    listeners_.push_back(socket);
-    const int on = 1;
-    ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    const sockaddr_in address = loopback(route.listen);
-    if (::bind(socket, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
-        ::listen(socket, 64) != 0) {
-      return "relay: port " + std::to_string(route.listen) + ": " + std::strerror(errno);
-    }
+    auto socket = net::Socket::listen(loopback(route.listen));
+    TcpSocket& listener = *listeners_.emplace_back(std::make_unique<TcpSocket>(sockets_));
+    if (socket) listener.adopt(std::move(*socket));
+    const std::string failure = socket ? listener.failure() : socket.error().message();
+    if (!failure.empty()) return "relay: port " + std::to_string(route.listen) + ": " + failure;
   }
   thread_ = std::thread([this] { run(); });
   return "";
@@ -125,7 +96,7 @@ void Relay::cut(std::size_t node) {
     const std::lock_guard lock(mutex_);
     cut_[node] = true;
   }
-  wake();
+  sockets_.wake();
 }
 
 void Relay::heal(std::size_t node) {
@@ -133,12 +104,7 @@ void Relay::heal(std::size_t node) {
     const std::lock_guard lock(mutex_);
     cut_[node] = false;
   }
-  wake();
-}
-
-void Relay::wake() {
-  const char byte = 0;
-  [[maybe_unused]] const auto written = ::write(wake_pipe_[1], &byte, 1);
+  sockets_.wake();
 }
 
 bool Relay::silent(const Link& link) {
@@ -162,38 +128,33 @@ std::size_t Relay::who_dialled(std::uint16_t port) {
 }
 
 void Relay::accept(std::size_t route) {
-  sockaddr_in from{};
-  socklen_t size = sizeof from;
-  const int dialler = ::accept4(listeners_[route], reinterpret_cast<sockaddr*>(&from), &size,
-                                SOCK_NONBLOCK | SOCK_CLOEXEC);
-  if (dialler < 0) return;
-  const int on = 1;
-  ::setsockopt(dialler, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  Link link;
-  link.dialler.socket = dialler;
-  link.dialler.node = who_dialled(ntohs(from.sin_port));
-  link.target.node = route;
-  link.target.socket = new_socket();
-  const sockaddr_in to = loopback(routes_[route].forward);
-  // A node that is down refuses: so shall this connection.
-  if (::connect(link.target.socket, reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0 &&
-      errno != EINPROGRESS) {
-    close(link);
-    return;
-  }
+  TcpSocket& listener = *listeners_[route];
+  if (listener.awaits(For::kInput)) return;
+  auto dialler = net::Socket::accept(listener.view());
+  listener.await(For::kInput);
+  if (!dialler) return;
+  Link link{{std::make_unique<TcpSocket>(sockets_), who_dialled(dialler->remote_address().port())},
+            {std::make_unique<TcpSocket>(sockets_), route}};
+  link.dialler.socket->adopt(std::move(*dialler));
+  // If the node is down, the first read of its socket fails, which ends this connection too.
+  link.target.socket->connect({loopback(routes_[route].forward)});
   links_.push_back(std::move(link));
 }
 
 /// Writes what is due. Returns false at the end of the connection.
-bool Relay::flush(Half& half) {
-  while (!half.out.empty() && half.out.front().due <= Clock::now()) {
+bool Relay::flush(Half& half, Clock::time_point& wake) {
+  while (!half.out.empty() && !half.socket->awaits(For::kRoom)) {
     Piece& piece = half.out.front();
+    if (piece.due > Clock::now()) {
+      wake = std::min(wake, piece.due);
+      break;
+    }
     if (piece.bytes.empty()) return false;
-    const auto n = ::send(half.socket, piece.bytes.data() + piece.written,
-                          piece.bytes.size() - piece.written, MSG_NOSIGNAL);
-    if (n < 0) return errno == EAGAIN || errno == EINTR || errno == ENOTCONN;
-    piece.written += static_cast<std::size_t>(n);
-    half.out_bytes -= static_cast<std::size_t>(n);
+    const auto sent = half.socket->send(std::string_view(piece.bytes).substr(piece.written));
+    if (!sent.error.empty()) return false;
+    if (sent.would_block) half.socket->await(For::kRoom);
+    piece.written += sent.bytes;
+    half.out_bytes -= sent.bytes;
     if (piece.written == piece.bytes.size()) half.out.pop_front();
   }
   return true;
@@ -206,10 +167,10 @@ void Relay::receive(Half& from, Half& to) {
   const std::uint64_t rate = shape.bytes_per_second;
   const std::size_t most =
       rate == 0 ? kPiece : std::clamp<std::size_t>(rate / kPiecesPerSecond, kPacketBytes, kPiece);
-  const auto n = ::recv(from.socket, piece_.data(), most, 0);
-  if (n < 0 && (errno == EAGAIN || errno == EINTR || errno == ENOTCONN)) return;
-  from.ended = n <= 0;
-  const std::size_t bytes = from.ended ? 0 : static_cast<std::size_t>(n);
+  const TcpSocket::Transfer read = from.socket->receive({piece_.data(), most});
+  if (read.would_block) return;
+  const std::size_t bytes = read.bytes;
+  from.ended = bytes == 0;
   Clock::time_point& free_at = free_at_[{from.node, to.node}];
   free_at = std::max(free_at, Clock::now()) +
             std::chrono::nanoseconds(rate == 0 ? 0 : bytes * 1'000'000'000 / rate);
@@ -218,61 +179,32 @@ void Relay::receive(Half& from, Half& to) {
   to.out_bytes += bytes;
 }
 
-pollfd Relay::interest(const Half& own, const Half& other, Clock::time_point& wake) {
-  const auto has_come = [&wake, now = Clock::now()](Clock::time_point time) {
-    if (time > now) wake = std::min(wake, time);
-    return time <= now;
-  };
-  const bool writes = !own.out.empty() && has_come(own.out.front().due);
-  const bool reads = !own.ended && other.out_bytes < kWindowBytes &&
-                     has_come(free_at_[{own.node, other.node}] - kReadAhead);
-  const auto events = static_cast<short>((writes ? POLLOUT : 0) | (reads ? POLLIN : 0));
-  return {events == 0 ? -1 : own.socket, events, 0};
-}
-
-void Relay::close(Link& link) {
-  for (Half* half : {&link.dialler, &link.target}) {
-    if (half->socket >= 0) ::close(half->socket);
-    half->socket = -1;
+void Relay::serve_input(Half& from, Half& to, Clock::time_point& wake) {
+  if (from.ended || to.out_bytes >= kWindowBytes || from.socket->awaits(For::kInput)) return;
+  const Clock::time_point due = free_at_[{from.node, to.node}] - kReadAhead;
+  if (due > Clock::now()) {
+    wake = std::min(wake, due);
+    return;
   }
-  link.dead = true;
+  receive(from, to);
+  if (!from.ended) from.socket->await(For::kInput);
 }
 
 void Relay::run() {
-  ::prctl(PR_SET_TIMERSLACK, 1000);
-  std::vector<pollfd> polled;
   while (!stopping_) {
-    polled.clear();
-    polled.push_back({wake_pipe_[0], POLLIN, 0});
-    for (const int socket : listeners_) polled.push_back({socket, POLLIN, 0});
-    const std::size_t links = links_.size();
-    Clock::time_point wake_at = Clock::now() + std::chrono::milliseconds(900);
-    for (const Link& link : links_) {
-      // A negative descriptor is not looked at: a cut link shows not even its end.
-      const bool still = silent(link);
-      polled.push_back(still ? pollfd{-1, 0, 0} : interest(link.dialler, link.target, wake_at));
-      polled.push_back(still ? pollfd{-1, 0, 0} : interest(link.target, link.dialler, wake_at));
-    }
-    const timespec rest{
-        0, std::max<long>(0, std::chrono::nanoseconds(wake_at - Clock::now()).count())};
-    if (::ppoll(polled.data(), polled.size(), &rest, nullptr) < 0) continue;
-    std::array<char, 64> bytes;
-    while (::read(wake_pipe_[0], bytes.data(), bytes.size()) > 0) {
-    }
-    for (std::size_t i = 0; i < links; ++i) {
-      Link& link = links_[i];
-      const auto& dialler = polled[1 + listeners_.size() + 2 * i];
-      const auto& target = polled[2 + listeners_.size() + 2 * i];
-      if (silent(link)) continue;
-      if (dialler.revents != 0 && (dialler.events & POLLIN) != 0)
-        receive(link.dialler, link.target);
-      if (target.revents != 0 && (target.events & POLLIN) != 0) receive(link.target, link.dialler);
-      if (!flush(link.dialler) || !flush(link.target)) close(link);
+    for (std::size_t route = 0; route < listeners_.size(); ++route) accept(route);
+    Clock::time_point wake = Clock::time_point::max();
+    for (Link& link : links_) {
+      if (silent(link)) continue;  // A cut link shows not even its end.
+      // A write may open the window for a read, and what is read may be due at once.
+      const auto flush_both = [&] { return flush(link.dialler, wake) && flush(link.target, wake); };
+      link.dead = !flush_both();
+      serve_input(link.dialler, link.target, wake);
+      serve_input(link.target, link.dialler, wake);
+      link.dead = link.dead || !flush_both();
     }
     std::erase_if(links_, [](const Link& link) { return link.dead; });
-    for (std::size_t i = 0; i < listeners_.size(); ++i) {
-      if (polled[1 + i].revents != 0) accept(i);
-    }
+    sockets_.run_one(wake);
   }
 }
 

@@ -2,7 +2,6 @@
 // privileges.
 #pragma once
 
-#include <poll.h>
 #include <sys/types.h>
 
 #include <atomic>
@@ -10,11 +9,14 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
+
+#include "tools/lib/client/tcp_socket.h"
 
 namespace cairn::tools::bench {
 
@@ -56,7 +58,7 @@ class Relay {
     std::size_t written = 0;
   };
   struct Half {
-    int socket = -1;
+    std::unique_ptr<TcpSocket> socket;
     std::size_t node = 0;     // at this end; the number of routes if it is not known
     std::deque<Piece> out{};  // to be written to this socket
     std::size_t out_bytes = 0;
@@ -71,16 +73,14 @@ class Relay {
   void accept(std::size_t route);
   [[nodiscard]] std::size_t who_dialled(std::uint16_t port);
   [[nodiscard]] bool silent(const Link& link);
-  /// Returns what to wait for at `own`, and brings `wake` forward to when that changes.
-  [[nodiscard]] pollfd interest(const Half& own, const Half& other, Clock::time_point& wake);
+  /// Reads from `from` if its link can take more, or else brings `wake` forward to when it can.
+  void serve_input(Half& from, Half& to, Clock::time_point& wake);
   void receive(Half& from, Half& to);
-  static bool flush(Half& half);
-  static void close(Link& link);
-  void wake();
+  static bool flush(Half& half, Clock::time_point& wake);
 
   std::vector<Route> routes_;
-  std::vector<int> listeners_;
-  int wake_pipe_[2] = {-1, -1};
+  SocketLoop sockets_;
+  std::vector<std::unique_ptr<TcpSocket>> listeners_;
   std::mutex mutex_;  // guards the three below
   std::vector<pid_t> processes_;
   std::vector<bool> cut_;

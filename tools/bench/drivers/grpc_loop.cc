@@ -1,11 +1,6 @@
 #include "tools/bench/drivers/grpc_loop.h"
 
-#include <sys/epoll.h>
-#include <sys/timerfd.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "tools/bench/drivers/grpc_requests.h"
@@ -27,15 +22,8 @@ class GrpcLoop final : public LoadLoop {
     for (std::size_t i = 0; i < depths.size(); ++i) {
       clients_[i].endpoint = (first + i) % run_->endpoints.size();
       clients_[i].depth = depths[i];
+      under_way_max_ += depths[i];
     }
-    epoll_event event{.events = EPOLLIN | EPOLLET, .data = {.ptr = nullptr}};
-    ::epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event);
-  }
-  GrpcLoop(const GrpcLoop&) = delete;
-  GrpcLoop& operator=(const GrpcLoop&) = delete;
-  ~GrpcLoop() override {
-    ::close(timer_);
-    ::close(epoll_);
   }
 
   std::string open() override {
@@ -43,7 +31,7 @@ class GrpcLoop final : public LoadLoop {
     const std::size_t refusals_max = clients_.size() * run_->endpoints.size();
     while (ready() < clients_.size() && Clock::now() < deadline &&
            (ready() > 0 || refusals_ < refusals_max))
-      turn();
+      turn(deadline);
     if (ready() == 0) return last_error_.empty() ? "no connection in time" : last_error_;
     return is_first_ ? learn_revisions() : "";
   }
@@ -56,7 +44,7 @@ class GrpcLoop final : public LoadLoop {
     std::string lost;
     for (auto now = last_ready; (!lane.spent(now) || under_way_ > 0) && lost.empty();) {
       if (lane.open_loop()) start_due(now);
-      turn();
+      turn(lane.wake_at(now));
       now = Clock::now();
       if (under_way_ > 0 || ready() > 0) last_ready = now;
       if (now > last_ready + run_->timeout) lost = last_error_;
@@ -85,7 +73,6 @@ class GrpcLoop final : public LoadLoop {
     std::unique_ptr<grpc::Connection> connection;
     std::size_t endpoint = 0, depth = 1;
     Clock::time_point connect_until{};
-    bool watches_writes = false;
     std::vector<Pending> pending;
 
     [[nodiscard]] bool is_ready() const { return connection && connection->is_ready(); }
@@ -102,7 +89,8 @@ class GrpcLoop final : public LoadLoop {
   }
 
   std::string learn_revisions() {
-    grpc::Connection& connection = *std::ranges::find_if(clients_, &Client::is_ready)->connection;
+    const std::size_t endpoint = std::ranges::find_if(clients_, &Client::is_ready)->endpoint;
+    grpc::Connection connection(sockets_, run_->endpoints[endpoint], nullptr);
     for (auto list = run_->requests.first_list(); list;) {
       Pending page = start(connection, std::move(*list), Clock::now());
       while (!page.call->status() && Clock::now() < page.deadline) connection.wait(page.deadline);
@@ -116,18 +104,9 @@ class GrpcLoop final : public LoadLoop {
     return "";
   }
 
-  /// Waits for the sockets once, and serves them.
-  void turn() {
+  void turn(Clock::time_point until) {
     if (const auto now = Clock::now(); now >= next_sweep_) sweep(now);
-    std::array<epoll_event, 256> events;
-    const int count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()),
-                                   static_cast<int>(kSweepEvery.count()));
-    for (int i = 0; i < count; ++i) {
-      auto* const client = static_cast<Client*>(events[static_cast<std::size_t>(i)].data.ptr);
-      if (client == nullptr) continue;  // the timer
-      client->connection->receive();
-      serve(*client, Clock::now());
-    }
+    sockets_.run_one(std::min(until, next_sweep_));
   }
 
   /// Takes the client's answers, begins what follows them, and sends it.
@@ -136,8 +115,7 @@ class GrpcLoop final : public LoadLoop {
     collect(client, now);
     while (lane_ != nullptr && !lane_->open_loop() && begin_next(client, now)) continue;
     client.connection->send();
-    if (!client.connection->failure().empty()) return drop(client, now);
-    watch(client, EPOLL_CTL_MOD);
+    if (!client.connection->failure().empty()) drop(client, now);
   }
 
   bool begin_next(Client& client, Clock::time_point now) {
@@ -183,22 +161,16 @@ class GrpcLoop final : public LoadLoop {
     client.endpoint = (client.endpoint + 1) % run_->endpoints.size();
   }
 
-  void watch(Client& client, int how) {
-    const bool writes = client.connection->wants_write();
-    if (std::exchange(client.watches_writes, writes) == writes && how == EPOLL_CTL_MOD) return;
-    epoll_event event{.events = writes ? EPOLLIN | EPOLLOUT : EPOLLIN, .data = {.ptr = &client}};
-    ::epoll_ctl(epoll_, how, client.connection->socket(), &event);
-  }
-
   /// Connects what is not connected, and ends the connections that are late.
   void sweep(Clock::time_point now) {
     next_sweep_ = now + kSweepEvery;
     most_ready_ = std::max(most_ready_, ready());
     for (Client& client : clients_) {
       if (!client.connection) {
-        client.connection = std::make_unique<grpc::Connection>(run_->endpoints[client.endpoint]);
+        client.connection =
+            std::make_unique<grpc::Connection>(sockets_, run_->endpoints[client.endpoint],
+                                               [this, &client] { serve(client, Clock::now()); });
         client.connect_until = now + kConnectTime;
-        watch(client, EPOLL_CTL_ADD);
       }
       const auto is_late = [now](const Pending& pending) { return now > pending.deadline; };
       if (!client.is_ready() && now > client.connect_until)
@@ -211,27 +183,22 @@ class GrpcLoop final : public LoadLoop {
     }
   }
 
-  /// Open loop: gives what is due to the clients in turn, and sets the timer for the next.
+  /// Open loop: gives what is due to the clients in turn.
   void start_due(Clock::time_point now) {
-    for (std::size_t busy = 0; lane_->next_due() <= now && busy < clients_.size();) {
+    std::size_t busy = 0;
+    while (under_way_ < under_way_max_ && lane_->next_due() <= now && busy < clients_.size()) {
       Client& client = clients_[cursor_++ % clients_.size()];
       busy = begin_next(client, now) ? 0 : busy + 1;
       if (busy == 0) serve(client, now);
     }
-    // What is due already waits for an answer, not for the timer.
-    if (lane_->next_due() <= now) return;
-    const std::int64_t due = std::chrono::nanoseconds(lane_->next_due().time_since_epoch()).count();
-    const itimerspec when{.it_value = {due / 1'000'000'000, due % 1'000'000'000}};
-    ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &when, nullptr);
   }
 
   const std::shared_ptr<GrpcRun> run_;
   const bool is_first_;
-  const int epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
-  const int timer_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
+  SocketLoop sockets_;
   std::vector<Client> clients_;
   Lane* lane_ = nullptr;
-  std::size_t under_way_ = 0, refusals_ = 0, cursor_ = 0, most_ready_ = 0;
+  std::size_t under_way_ = 0, under_way_max_ = 0, refusals_ = 0, cursor_ = 0, most_ready_ = 0;
   Clock::time_point next_sweep_{};
   std::string last_error_;
   DeadEndpoints failures_;

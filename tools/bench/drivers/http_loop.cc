@@ -1,65 +1,38 @@
 #include "tools/bench/drivers/http_loop.h"
 
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <sys/timerfd.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <array>
-#include <cerrno>
 #include <utility>
 
 #include "net/tls/tls_failures.h"
-#include "tools/lib/client/http_client.h"
 
 namespace cairn::tools::bench {
 namespace {
 
-constexpr std::uint64_t kTimerTag = UINT64_MAX;
 constexpr std::chrono::milliseconds kSweep{50};
 constexpr std::chrono::milliseconds kRetry{100};
 constexpr std::chrono::seconds kConnectTimeout{5};
-/// Sockets read, and then written, in one system call. With more the server would have nothing to
-/// do until the last request is ready.
-constexpr std::size_t kTogether = 8;
 constexpr std::size_t kRecordsRead = 64u << 10;
 
 }  // namespace
 
 HttpLoop::HttpLoop(const Protocol& protocol, std::vector<Endpoint> endpoints, std::size_t first,
                    const std::vector<std::size_t>& depths, Clock::duration timeout)
-    : protocol_(protocol),
-      endpoints_(std::move(endpoints)),
-      timeout_(timeout),
-      epoll_(::epoll_create1(EPOLL_CLOEXEC)),
-      timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
+    : protocol_(protocol), endpoints_(std::move(endpoints)), timeout_(timeout) {
   for (const Endpoint& endpoint : endpoints_) {
     hosts_.push_back(endpoint.head_fields());
   }
   for (std::size_t i = 0; i < depths.size(); ++i) {
     connections_.emplace_back(depths[i]).endpoint = (first + i) % endpoints_.size();
+    in_flight_max_ += depths[i];
   }
-  epoll_event event{};
-  event.events = EPOLLIN;
-  event.data.u64 = kTimerTag;
-  ::epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event);
-}
-
-HttpLoop::~HttpLoop() {
-  for (Connection& connection : connections_) {
-    if (connection.socket >= 0) ::close(connection.socket);
-  }
-  ::close(timer_);
-  ::close(epoll_);
 }
 
 std::string HttpLoop::open() {
   const auto start = Clock::now();
   sweep(start);
   while (open_count_ < connections_.size() && Clock::now() < start + kConnectTimeout) {
-    poll_once(10);
-    sweep(Clock::now());
+    sockets_.run_one(next_sweep_);
+    if (const auto now = Clock::now(); now >= next_sweep_) sweep(now);
     // Each connection goes from endpoint to endpoint; once all have been refused by all, enough.
     if (open_count_ == 0 && refusals_ >= connections_.size() * endpoints_.size()) break;
   }
@@ -80,9 +53,8 @@ std::string HttpLoop::run(Lane& lane) {
     if (lane.open_loop()) {
       start_due(now);
       send();
-      arm_timer(now);
     }
-    poll_once(static_cast<int>(kSweep.count()));
+    sockets_.run_one(std::min(next_sweep_, lane.wake_at(now)));
     now = Clock::now();
     if (now >= next_sweep_) sweep(now);
     if (open_count_ > 0) {
@@ -104,31 +76,20 @@ void HttpLoop::remove_connected(DeadEndpoints& endpoints) const {
 }
 
 void HttpLoop::connect(Connection& connection, Clock::time_point now) {
-  std::string error;
-  connection.socket = begin_connect(endpoints_[connection.endpoint], error);
-  if (connection.socket < 0) {
-    lose(connection, error, now);
-    return;
-  }
+  connection.socket = std::make_unique<TcpSocket>(
+      sockets_, [this, &connection](TcpSocket::For ready) { handle(connection, ready); });
   connection.state = Connection::State::kConnecting;
   connection.connect_until = now + kConnectTimeout;
-  epoll_event event{};
-  event.events = EPOLLIN | EPOLLOUT;
-  event.data.u64 = static_cast<std::uint64_t>(&connection - connections_.data());
-  ::epoll_ctl(epoll_, EPOLL_CTL_ADD, connection.socket, &event);
-  connection.wants_write = true;
+  connection.socket->connect(endpoints_[connection.endpoint]);
+  if (!connection.socket->is_connecting()) connected(connection, now);
 }
 
 void HttpLoop::connected(Connection& connection, Clock::time_point now) {
-  const std::string error = connect_result(connection.socket);
-  if (!error.empty()) {
-    lose(connection, error, now);
-    return;
-  }
-  watch(connection, false);
+  if (const std::string error = connection.socket->failure(); !error.empty())
+    return lose(connection, error, now);
   const Endpoint& endpoint = endpoints_[connection.endpoint];
   if (!endpoint.https) return opened(connection, now);
-  records_.resize(kTogether * kRecordsRead);
+  records_.resize(kRecordsRead);
   connection.state = Connection::State::kSecuring;
   connection.tls = std::make_shared<net::TlsSession>(endpoint.tls, endpoint.authority());
   connection.tls->handshake();
@@ -159,8 +120,7 @@ void HttpLoop::lose(Connection& connection, const std::string& code, Clock::time
     failures_[url] = net::tls_explanation(code).value_or(code);
     last_error_ = url + ": " + failures_[url];
   }
-  if (connection.socket >= 0) ::close(connection.socket);
-  connection.socket = -1;
+  connection.socket.reset();
   connection.state = Connection::State::kClosed;
   connection.retry_at = now + kRetry;
   connection.endpoint = (connection.endpoint + 1) % endpoints_.size();
@@ -184,55 +144,18 @@ void HttpLoop::fail_in_flight(Connection& connection, const std::string& code,
   }
 }
 
-void HttpLoop::watch(Connection& connection, bool wants_write) {
-  if (connection.wants_write == wants_write) return;
-  connection.wants_write = wants_write;
-  epoll_event event{};
-  event.events = wants_write ? EPOLLIN | EPOLLOUT : EPOLLIN;
-  event.data.u64 = static_cast<std::uint64_t>(&connection - connections_.data());
-  ::epoll_ctl(epoll_, EPOLL_CTL_MOD, connection.socket, &event);
-}
-
-void HttpLoop::poll_once(int timeout_ms) {
-  std::array<epoll_event, 256> events;
-  const int n = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), timeout_ms);
+/// The wait for input begins last, so that no request waits for its system call.
+void HttpLoop::handle(Connection& connection, TcpSocket::For ready) {
   const auto now = Clock::now();
-  for (int i = 0; i < n; ++i) {
-    const epoll_event& event = events[static_cast<std::size_t>(i)];
-    if (event.data.u64 == kTimerTag) {
-      std::uint64_t times = 0;
-      [[maybe_unused]] auto got = ::read(timer_, &times, sizeof times);
-    } else {
-      handle(connections_[event.data.u64], event.events, now);
-    }
-  }
-  for (std::size_t at = 0; at < to_read_.size(); at += kTogether)
-    receive(std::span(to_read_).subspan(at, std::min(kTogether, to_read_.size() - at)));
-  to_read_.clear();
-  send();
-}
-
-void HttpLoop::handle(Connection& connection, std::uint32_t events, Clock::time_point now) {
   if (connection.state == Connection::State::kConnecting) {
     connected(connection, now);
-    return;
+  } else if (ready == TcpSocket::For::kRoom) {
+    send_later(connection);
+  } else {
+    receive(connection, now);
   }
-  if ((events & EPOLLOUT) != 0) send_later(connection);
-  if ((events & ~EPOLLOUT) != 0) to_read_.push_back(&connection);
-}
-
-void HttpLoop::receive(std::span<Connection* const> from) {
-  calls_.clear();
-  for (Connection* connection : from) {
-    const AnswerReader::Space space =
-        connection->tls ? AnswerReader::Space{&records_[calls_.size() * kRecordsRead], kRecordsRead}
-                        : connection->reader.space();
-    calls_.push_back({net::SocketCall::Kind::kReceive, connection->socket, space.data, space.size});
-  }
-  sockets_.perform(calls_);
-  const auto now = Clock::now();
-  for (std::size_t i = 0; i < calls_.size(); ++i) received(*from[i], calls_[i], now);
   send();
+  if (connection.socket) connection.socket->await(TcpSocket::For::kInput);
 }
 
 bool HttpLoop::decrypt(Connection& connection, std::string_view records, Clock::time_point now) {
@@ -253,16 +176,17 @@ bool HttpLoop::decrypt(Connection& connection, std::string_view records, Clock::
   }
 }
 
-void HttpLoop::received(Connection& connection, const net::SocketCall& read,
-                        Clock::time_point now) {
-  const int result = read.result;
-  if (result == -EAGAIN) return;
-  bool alive = result > 0;
+void HttpLoop::receive(Connection& connection, Clock::time_point now) {
+  const AnswerReader::Space space = connection.tls
+                                        ? AnswerReader::Space{records_.data(), records_.size()}
+                                        : connection.reader.space();
+  const TcpSocket::Transfer read = connection.socket->receive({space.data, space.size});
+  if (read.would_block) return;
+  bool alive = read.bytes > 0;
   if (alive && connection.tls) {
-    alive = decrypt(connection,
-                    {static_cast<const char*>(read.data), static_cast<std::size_t>(result)}, now);
+    alive = decrypt(connection, {space.data, read.bytes}, now);
   } else if (alive) {
-    connection.reader.feed(static_cast<std::size_t>(result));
+    connection.reader.feed(read.bytes);
     alive = take_answers(connection, now);
   }
   if (!alive) {
@@ -320,7 +244,7 @@ void HttpLoop::fill(Connection& connection, Clock::time_point now) {
 
 void HttpLoop::start_due(Clock::time_point now) {
   std::size_t busy = 0;
-  while (lane_->next_due() <= now && busy < connections_.size()) {
+  while (in_flight_ < in_flight_max_ && lane_->next_due() <= now && busy < connections_.size()) {
     Connection& connection = connections_[cursor_];
     cursor_ = (cursor_ + 1) % connections_.size();
     const bool free = connection.state == Connection::State::kOpen && !connection.in_flight.full();
@@ -341,35 +265,29 @@ void HttpLoop::send_later(Connection& connection) {
 }
 
 void HttpLoop::send() {
-  std::erase_if(to_send_, [](Connection* connection) {
-    connection->will_send = false;
-    return connection->state != Connection::State::kOpen && !connection->tls;
-  });
-  calls_.clear();
   for (Connection* connection : to_send_) {
-    if (connection->tls) {
-      if (!connection->out.empty()) connection->tls->write(connection->out);
-      connection->out.clear();
-      connection->records += connection->tls->output();
-      connection->tls->output().clear();
-    }
-    std::string& wire = connection->wire();
-    calls_.push_back({net::SocketCall::Kind::kSend, connection->socket,
-                      wire.data() + connection->out_at, wire.size() - connection->out_at});
+    connection->will_send = false;
+    if (connection->state == Connection::State::kOpen || connection->tls) send(*connection);
   }
-  sockets_.perform(calls_);
-  for (std::size_t i = 0; i < calls_.size(); ++i) sent(*to_send_[i], calls_[i].result);
   to_send_.clear();
 }
 
-void HttpLoop::sent(Connection& connection, int result) {
-  if (result > 0) connection.out_at += static_cast<std::size_t>(result);
-  const bool rest = connection.out_at < connection.wire().size();
-  if (rest && (result > 0 || result == -EAGAIN)) return watch(connection, true);
+void HttpLoop::send(Connection& connection) {
+  if (connection.tls) {
+    if (!connection.out.empty()) connection.tls->write(connection.out);
+    connection.out.clear();
+    connection.records += connection.tls->output();
+    connection.tls->output().clear();
+  }
+  std::string& wire = connection.wire();
+  const TcpSocket::Transfer written =
+      connection.socket->send(std::string_view(wire).substr(connection.out_at));
+  connection.out_at += written.bytes;
+  if (connection.out_at < wire.size() && written.error.empty())
+    return connection.socket->await(TcpSocket::For::kRoom);
   // An error shows when reading: an answer may still be there.
-  connection.wire().clear();
+  wire.clear();
   connection.out_at = 0;
-  watch(connection, false);
 }
 
 void HttpLoop::sweep(Clock::time_point now) {
@@ -396,18 +314,6 @@ void HttpLoop::sweep(Clock::time_point now) {
     }
   }
   send();
-}
-
-void HttpLoop::arm_timer(Clock::time_point now) {
-  // The clock of time_point is the timer's: CLOCK_MONOTONIC. All in the past: at once.
-  const auto due =
-      std::chrono::duration_cast<std::chrono::nanoseconds>(lane_->next_due().time_since_epoch());
-  itimerspec when{};
-  when.it_value.tv_sec = due.count() / 1'000'000'000;
-  when.it_value.tv_nsec = due.count() % 1'000'000'000;
-  // What is due already waits for a free connection, not for the timer.
-  if (lane_->next_due() <= now) return;
-  ::timerfd_settime(timer_, TFD_TIMER_ABSTIME, &when, nullptr);
 }
 
 }  // namespace cairn::tools::bench

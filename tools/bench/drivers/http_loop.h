@@ -1,18 +1,17 @@
-// Many kept-alive connections under load on one thread, by epoll.
+// Many kept-alive connections under load on one thread.
 #pragma once
 
 #include <memory>
-#include <span>
 #include <string>
 #include <vector>
 
-#include "net/loop/socket_calls.h"
 #include "net/tls/tls_session.h"
 #include "tools/bench/drivers/answers.h"
 #include "tools/bench/drivers/lane.h"
 #include "tools/bench/drivers/load_loop.h"
 #include "tools/bench/drivers/protocol.h"
 #include "tools/lib/client/http_message.h"
+#include "tools/lib/client/tcp_socket.h"
 
 namespace cairn::tools::bench {
 
@@ -47,7 +46,6 @@ class HttpLoop final : public LoadLoop {
   /// when it is lost.
   HttpLoop(const Protocol& protocol, std::vector<Endpoint> endpoints, std::size_t first,
            const std::vector<std::size_t>& depths, Clock::duration timeout);
-  ~HttpLoop() override;
   HttpLoop(const HttpLoop&) = delete;
   HttpLoop& operator=(const HttpLoop&) = delete;
 
@@ -61,9 +59,8 @@ class HttpLoop final : public LoadLoop {
   struct Connection {
     explicit Connection(std::size_t pipeline) : in_flight(pipeline) {}
 
-    int socket = -1;
+    std::unique_ptr<TcpSocket> socket;
     enum class State { kClosed, kConnecting, kSecuring, kOpen } state = State::kClosed;
-    bool wants_write = false;
     std::size_t endpoint = 0;
     bool was_told_to_close = false;  // So the server has not acted on what is still in flight.
     std::size_t prompt_tries = 0;    // to connect again, which are made without a pause
@@ -85,13 +82,11 @@ class HttpLoop final : public LoadLoop {
   void lose(Connection& connection, const std::string& code, Clock::time_point now);
   void fail_in_flight(Connection& connection, const std::string& code, Clock::time_point now);
   void append_request(Connection& connection, const Operation& operation);
-  void handle(Connection& connection, std::uint32_t events, Clock::time_point now);
-  /// Reads them together; then what their answers bring about leaves.
-  void receive(std::span<Connection* const> from);
+  void handle(Connection& connection, TcpSocket::For ready);
+  void receive(Connection& connection, Clock::time_point now);
   /// Takes in the bytes of a read, and returns false if the connection has ended.
   bool decrypt(Connection& connection, std::string_view records, Clock::time_point now);
   void opened(Connection& connection, Clock::time_point now);
-  void received(Connection& connection, const net::SocketCall& read, Clock::time_point now);
   /// False: an answer said that the connection ends.
   bool take_answers(Connection& connection, Clock::time_point now);
   void begin(Connection& connection, const Operation& operation);
@@ -100,19 +95,18 @@ class HttpLoop final : public LoadLoop {
   void start_due(Clock::time_point now);
   void send_later(Connection& connection);
   void send();
-  void sent(Connection& connection, int result);
-  void watch(Connection& connection, bool wants_write);
-  void poll_once(int timeout_ms);
+  static void send(Connection& connection);
   void sweep(Clock::time_point now);
-  void arm_timer(Clock::time_point now);
 
   const Protocol& protocol_;
   std::vector<Endpoint> endpoints_;
   std::vector<std::string> hosts_;
   Clock::duration timeout_;
+  SocketLoop sockets_;
   std::vector<Connection> connections_;
   std::size_t cursor_ = 0;     // open loop: who gets the next operation
   std::size_t in_flight_ = 0;  // of all connections
+  std::size_t in_flight_max_ = 0;
   std::size_t open_count_ = 0;
   std::size_t most_open_ = 0;
   std::size_t refusals_ = 0;       // connections that were not made
@@ -122,12 +116,8 @@ class HttpLoop final : public LoadLoop {
   DeadEndpoints failures_;
   Lane* lane_ = nullptr;
   bool second_steps_ = false;  // of the connection that is read: begun, not sent
-  net::SocketCalls sockets_;
-  std::vector<net::SocketCall> calls_;
-  std::vector<char> records_;  // where the reads of one batch put what TLS has encrypted
-  std::vector<Connection*> to_read_, to_send_;
-  int epoll_ = -1;
-  int timer_ = -1;
+  std::vector<char> records_;  // where a read puts what TLS has encrypted
+  std::vector<Connection*> to_send_;
 };
 
 }  // namespace cairn::tools::bench

@@ -46,6 +46,10 @@ class Lane {
   void abandon() { is_abandoned_ = true; }
   /// Open loop: when the next operation is due.
   [[nodiscard]] Clock::time_point next_due() const { return next_due_; }
+  /// Returns when a loop must wake for that. What is due already waits for an answer instead.
+  [[nodiscard]] Clock::time_point wake_at(Clock::time_point now) const {
+    return open_loop() && next_due_ > now ? next_due_ : Clock::time_point::max();
+  }
   [[nodiscard]] bool open_loop() const { return interval_ != Clock::duration::zero(); }
 
   /// The answer to an operation. A read-modify-write, or a transaction that met a conflict, goes on

@@ -6,16 +6,12 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
-#include "net/loop/socket.h"
 #include "net/tls/tls_session.h"
 #include "tools/lib/client/http_message.h"
+#include "tools/lib/client/tcp_socket.h"
 
 namespace cairn::tools {
-
-/// It is enough for the system's resolver to pass over a name server that is down.
-inline constexpr std::chrono::seconds kLookupTimeout{7};
 
 /// What became of a request.
 struct Exchange {
@@ -27,7 +23,6 @@ struct Exchange {
 class HttpClient {
  public:
   explicit HttpClient(Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
-  ~HttpClient() { close(); }
   HttpClient(const HttpClient&) = delete;
   HttpClient& operator=(const HttpClient&) = delete;
 
@@ -54,7 +49,7 @@ class HttpClient {
   [[nodiscard]] bool is_unanswered() const { return is_unanswered_; }
   void abandon();
   [[nodiscard]] const Endpoint& endpoint() const { return endpoint_; }
-  [[nodiscard]] bool is_connected() const { return socket_ >= 0; }
+  [[nodiscard]] bool is_connected() const { return socket_ != nullptr; }
 
  private:
   using Deadline = std::chrono::steady_clock::time_point;
@@ -71,7 +66,8 @@ class HttpClient {
   void close();
 
   Endpoint endpoint_;
-  int socket_ = -1;
+  std::optional<SocketLoop> loop_;  // made by the first connect()
+  std::unique_ptr<TcpSocket> socket_;
   std::unique_ptr<net::TlsSession> tls_;
   std::string records_;  // what `tls_` is reading
   ResponseReader reader_;
@@ -80,15 +76,5 @@ class HttpClient {
   std::chrono::milliseconds idle_{0};           // of a download
   std::function<bool()> while_silent_;          // likewise
 };
-
-/// Opens a non-blocking TCP connection; the answer is a descriptor that becomes writable once it is
-/// made, or a negative number and `error`. A name may have several addresses: all but the last are
-/// given a moment each. A look-up that outlasts its timeout goes on, for the next call.
-[[nodiscard]] int begin_connect(const Endpoint& endpoint, std::string& error,
-                                std::chrono::milliseconds lookup_timeout = kLookupTimeout);
-[[nodiscard]] int begin_connect(const std::vector<net::SocketAddress>& addresses,
-                                std::string& error);
-/// What getsockopt(SO_ERROR) says of it, as text; empty: connected.
-[[nodiscard]] std::string connect_result(int socket);
 
 }  // namespace cairn::tools

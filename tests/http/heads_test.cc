@@ -1,11 +1,10 @@
-// The strict head check: what desynchronises parsers is refused, what browsers and tools send is
-// not.
-#include "http/wire/head_check.h"
-
+// Heads that desynchronise parsers are refused, and those of browsers and tools are not.
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
+
+#include "http/wire/request_reader.h"
 
 namespace cairn::http {
 namespace {
@@ -15,19 +14,37 @@ class HeadCheck : public testing::Test {
   ServerOptions limits_;
   HostPolicy policy_{{"db.example"}, {"https://ui.example:8443"}};
 
-  // The verdict on raw bytes: scanner first, as the server does it.
-  HeadVerdict verdict(const std::string& bytes) {
-    HeadScanner scanner(limits_);
-    switch (scanner.scan(bytes)) {
-      case HeadScanner::Result::kDone:
-        held_ = bytes.substr(0, scanner.size());
-        return check_head(held_, limits_, policy_);
-      case HeadScanner::Result::kRefused:
-        return {{}, scanner.refusal()};
-      case HeadScanner::Result::kMore:
-        break;
+  struct HeadVerdict {
+    Request head;  // with as much of its body as the bytes have
+    std::optional<Refusal> refusal;
+    bool invites_body = false;
+  };
+
+  /// The bytes arrive in pieces of the given size.
+  HeadVerdict verdict_in_pieces(std::string_view bytes, std::size_t piece) {
+    RequestReader reader(limits_, policy_);
+    RequestReader::Step step;
+    std::size_t begin = 0;
+    for (std::size_t end = 0; end < bytes.size() && step.event == RequestReader::Event::kMore;) {
+      end = std::min(end + piece, bytes.size());
+      step = reader.next(bytes.substr(begin, end - begin));
+      begin += step.consumed;
     }
-    return {{}, Refusal{Code::kInternal, "not complete", false}};
+    if (step.event == RequestReader::Event::kRefused) return {{}, reader.refusal()};
+    if (reader.phase() != RequestReader::Phase::kBody)
+      return {{}, Refusal{Code::kInternal, "not complete"}};
+    return {reader.take(), {}, step.event == RequestReader::Event::kContinue};
+  }
+
+  /// It must not depend on how the bytes arrive.
+  HeadVerdict verdict(const std::string& bytes) {
+    HeadVerdict whole = verdict_in_pieces(bytes, bytes.size());
+    const auto code_of = [](const HeadVerdict& v) {
+      return v.refusal.value_or(Refusal{Code::kInternal}).code;
+    };
+    for (const std::size_t piece : {1, 7})
+      EXPECT_EQ(code_of(verdict_in_pieces(bytes, piece)), code_of(whole)) << bytes.substr(0, 200);
+    return whole;
   }
 
   std::string code(const std::string& bytes) {
@@ -39,8 +56,6 @@ class HeadCheck : public testing::Test {
   static std::string head(const std::string& lines) {
     return "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n" + lines + "\r\n";
   }
-
-  std::string held_;  // the views of a verdict point here
 };
 
 struct Vector {
@@ -84,6 +99,8 @@ TEST_F(HeadCheck, Desync_EveryVector_IsBadRequest) {
       {"folded field", head("X: a\r\n b\r\n")},
       {"folded TE", head("Transfer-Encoding:\r\n chunked\r\n")},
       {"first field folded", get + " Host: localhost\r\n" + host + "\r\n"},
+      {"folded empty field", head("X:\r\n \r\n")},
+      {"CL of 19 digits", head("Content-Length: 0000000000000000005\r\n")},
       {"field without colon", head("Nonsense\r\n")},
       {"field without name", head(": x\r\n")},
       {"name with parenthesis", head("X(y): z\r\n")},
@@ -140,26 +157,24 @@ TEST_F(HeadCheck, Desync_EveryVector_IsBadRequest) {
 }
 
 TEST_F(HeadCheck, Framing_GoodHeads_AreRead) {
-  HeadVerdict v = verdict(head("Content-Length: 0005\r\n"));
+  HeadVerdict v = verdict(head("Content-Length: 0005\r\n") + "hello!");
   ASSERT_FALSE(v.refusal) << v.refusal->detail;
-  EXPECT_EQ(v.head.content_length, 5u);
-  EXPECT_EQ(v.head.method, "PUT");
+  EXPECT_EQ(v.head.body, "hello");
+  EXPECT_EQ(v.head.method, Method::kPut);
   EXPECT_EQ(v.head.target, "/v1/kv/k");
   EXPECT_TRUE(v.head.keep_alive);
-  EXPECT_FALSE(v.head.chunked);
 
   v = verdict(
       head("tRANSFER-eNCODING:\tChunked \t\r\nEXPECT: 100-Continue\r\nconnection: TE, Close\r\n"));
   ASSERT_FALSE(v.refusal) << v.refusal->detail;
-  EXPECT_TRUE(v.head.chunked);
-  EXPECT_TRUE(v.head.expect_continue);
+  EXPECT_TRUE(v.invites_body);
   EXPECT_FALSE(v.head.keep_alive);
 
-  v = verdict("GET / HTTP/1.0\r\nHost: 127.0.0.1\r\nExpect: 100-continue\r\n\r\n");
+  v = verdict("PUT / HTTP/1.0\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n");
   ASSERT_FALSE(v.refusal) << v.refusal->detail;
   EXPECT_TRUE(v.head.http_1_0);
   EXPECT_FALSE(v.head.keep_alive);
-  EXPECT_FALSE(v.head.expect_continue);
+  EXPECT_FALSE(v.invites_body);
 
   v = verdict(
       "GET http://LOCALHOST:1/a?b HTTP/1.1\r\nHost: localhost:1\r\nX:\r\nY: \xc3\xa9\r\n\r\n");
@@ -301,14 +316,23 @@ TEST_F(HeadCheck, Sizes_OverTheirCap_HaveTheirOwnCode) {
   EXPECT_EQ(code(head("Content-Length: 1048577\r\n")), "too_large");
 }
 
-TEST_F(HeadCheck, Scanner_ByteByByte_FindsTheSameEnd) {
-  const std::string bytes = head("Content-Length: 3\r\n") + "abc";
-  HeadScanner scanner(limits_);
-  for (std::size_t n = 0; n < bytes.size() - 3; ++n) {
-    ASSERT_EQ(scanner.scan(bytes.substr(0, n)), HeadScanner::Result::kMore) << n;
-  }
-  ASSERT_EQ(scanner.scan(bytes), HeadScanner::Result::kDone);
-  EXPECT_EQ(scanner.size(), bytes.size() - 3);
+TEST_F(HeadCheck, CommonMistakes_AreNamed) {
+  const std::vector<Vector> mistakes = {
+      {"an LF stands alone", "GET / HTTP/1.1\nHost: localhost\n"},
+      {"Host is missing", "GET / HTTP/1.1\r\n\r\n"},
+      {"the request line has no HTTP version", "GET /\r\n\r\n"},
+      {"the HTTP version is neither 1.1 nor 1.0", "GET /a b HTTP/1.1\r\n\r\n"},
+      {"the request target is not a path", "GET v1 HTTP/1.1\r\n\r\n"},
+      {"the request target has bytes that must be percent-encoded", "GET /#a HTTP/1.1\r\n\r\n"},
+      {"a header field is folded", head("X: a\r\n b\r\n")},
+      {"Content-Length is not a number", head("Content-Length: 5a\r\n")},
+      {"Content-Length stands twice", head("Content-Length: 5\r\nContent-Length: 6\r\n")},
+      {"both Transfer-Encoding and Content-Length",
+       head("Content-Length: 5\r\nTransfer-Encoding: chunked\r\n")},
+      {"both Transfer-Encoding and Content-Length",
+       head("Transfer-Encoding: chunked\r\nContent-Length: 5\r\n")},
+  };
+  for (const Vector& v : mistakes) EXPECT_EQ(verdict(v.bytes).refusal.value().detail, v.what);
 }
 
 TEST_F(HeadCheck, Refusal_OfAWrite_SaysSo) {

@@ -1,13 +1,8 @@
-#include "net/port/loop_waits.h"
+#include "net/port/alarm.h"
+
+#include <utility>
 
 namespace cairn::port {
-
-DescriptorWait::DescriptorWait(boost::asio::io_context& context, int descriptor)
-    : source_(context, descriptor) {}
-
-DescriptorWait::~DescriptorWait() {
-  source_.release();
-}
 
 Alarm::Alarm(boost::asio::io_context& context, std::function<void()> ring)
     : ring_(std::move(ring)), timer_(context) {}

@@ -1,9 +1,10 @@
 // Asio's own timers wait for the system's tick, which comes every 15.6 ms. A timer of high
 // resolution does not, and unlike timeBeginPeriod() it changes nothing for the rest of the program.
-#include "net/port/loop_waits.h"
+#include "net/port/alarm.h"
 
 #include <algorithm>
 #include <system_error>
+#include <utility>
 
 #include "wal/port/windows/win32.h"
 
@@ -12,14 +13,6 @@ namespace {
 
 constexpr DWORD kHighResolution =
     2;  // CREATE_WAITABLE_TIMER_HIGH_RESOLUTION, which older SDKs lack
-
-HANDLE copy_of(HANDLE handle) {
-  const HANDLE self = ::GetCurrentProcess();
-  HANDLE copy = nullptr;
-  if (!::DuplicateHandle(self, handle, self, &copy, 0, FALSE, DUPLICATE_SAME_ACCESS))
-    throw std::system_error(last_errno(), std::generic_category(), "DuplicateHandle");
-  return copy;
-}
 
 HANDLE make_timer() {
   const HANDLE timer =
@@ -31,11 +24,6 @@ HANDLE make_timer() {
 }
 
 }  // namespace
-
-DescriptorWait::DescriptorWait(boost::asio::io_context& context, int descriptor)
-    : source_(context, copy_of(LongToHandle(descriptor))) {}
-
-DescriptorWait::~DescriptorWait() = default;
 
 Alarm::Alarm(boost::asio::io_context& context, std::function<void()> ring)
     : ring_(std::move(ring)), timer_(context, make_timer()) {
