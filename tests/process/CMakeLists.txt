@@ -83,7 +83,8 @@ cairn_python_test(openapi_linted protocols/openapi_test.py Linted LABELS foreign
 cairn_python_test(traces_node_sdk protocols/traces_test.py WithNodeSdk LABELS foreign)
 cairn_python_test(process_reshard_full clusters/reshard_test.py Full LABELS full TIMEOUT 3600
                   PROPERTIES RUN_SERIAL ON)
-cairn_python_test(process_crowd protocols/crowd_test.py LABELS full PROPERTIES RUN_SERIAL ON)
+cairn_python_test(process_many_connections protocols/many_connections_test.py
+  LABELS full PROPERTIES RUN_SERIAL ON)
 # It waits until a node has merged its tables and is quiet. A sanitizer keeps what was freed.
 cairn_python_test(process_heap storage/heap_test.py LABELS full)
 

@@ -64,7 +64,7 @@ class FakeNode {
     std::string out;
     door::encode(reply, {map_.cluster_id, id_, latest_client_}, out);
     boost::system::error_code gone;
-    boost::asio::write(*latest_socket_, boost::asio::buffer(out), gone);
+    boost::asio::write(*latest_socket_.load(), boost::asio::buffer(out), gone);
   }
   /// Says whether it has dealt with all that has arrived. No connection may have ended.
   [[nodiscard]] bool is_idle() {
@@ -172,7 +172,7 @@ class FakeNode {
   std::shared_mutex busy_mutex_;  // shared while a frame is read and answered
   std::atomic<bool> stopping_{false};
   std::atomic<std::uint64_t> latest_client_{0};
-  Socket* latest_socket_ = nullptr;
+  std::atomic<Socket*> latest_socket_{nullptr};
   std::atomic<int> requests_{0};
   std::atomic<int> connections_{0};
 };

@@ -50,12 +50,12 @@ void SocketLoop::wake() {
 
 struct TcpSocket::State : std::enable_shared_from_this<State> {
   State(boost::asio::io_context& context, std::function<void(For)> ready)
-      : socket(context), patience(context), on_ready(std::move(ready)) {}
+      : socket(context), timeout(context), on_ready(std::move(ready)) {}
 
   void try_next_address() {
     error_code ignored;
-    socket.close(ignored);
-    patience.cancel();
+    (void)socket.close(ignored);
+    timeout.cancel();
     is_connecting = false;
     while (!is_connecting && tried < addresses.size()) {
       const net::SocketAddress& address = addresses[tried++];
@@ -64,8 +64,8 @@ struct TcpSocket::State : std::enable_shared_from_this<State> {
       failure = error ? error.message() : "";
     }
     if (!is_connecting || tried == addresses.size()) return;
-    patience.expires_after(net::kNextAddressAfter);
-    patience.async_wait(on_attempt(&State::lose_patience));
+    timeout.expires_after(net::kNextAddressAfter);
+    timeout.async_wait(on_attempt(&State::timed_out));
   }
 
   /// Returns a handler that takes the step only while the present attempt lasts.
@@ -96,10 +96,10 @@ struct TcpSocket::State : std::enable_shared_from_this<State> {
     if (error) failure = error.message();
   }
 
-  void lose_patience(error_code /*result*/) { try_next_address(); }
+  void timed_out(error_code /*result*/) { try_next_address(); }
 
   net::AsioSocket socket;
-  boost::asio::steady_timer patience;
+  boost::asio::steady_timer timeout;
   const std::function<void(For)> on_ready;
   std::vector<net::SocketAddress> addresses;
   std::size_t tried = 0;

@@ -7,7 +7,7 @@ import unittest
 from cluster import BIN, Cluster
 
 
-class Crowd(unittest.TestCase):
+class ManyConnections(unittest.TestCase):
     def test_a_leader_with_5000_busy_connections_stays_the_leader(self):
         with Cluster(flags=["--io-threads", "0"]) as cluster:
             leader = cluster.leader()
