@@ -3,6 +3,7 @@
 #include <array>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <tuple>
 #include <utility>
 
 #include "net/loop/asio_socket.h"
@@ -54,7 +55,7 @@ struct TcpSocket::State : std::enable_shared_from_this<State> {
 
   void try_next_address() {
     error_code ignored;
-    (void)socket.close(ignored);
+    std::ignore = socket.close(ignored);
     timeout.cancel();
     is_connecting = false;
     while (!is_connecting && tried < addresses.size()) {
