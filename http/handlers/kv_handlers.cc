@@ -295,7 +295,7 @@ constexpr Parameter kLease{
     .name = "lease", .type = Type::kLeaseId, .help = "The key ends with this lease."};
 constexpr Parameter kTtl{.name = "ttl",
                          .type = Type::kTtl,
-                         .help = "The key ends after this time, from 1 second to 30 days."};
+                         .help = "The key ends after this time, from 1 second to 10 years."};
 constexpr Parameter kKeepTtl{
     .name = "keep_ttl", .type = Type::kFlag, .help = "A key that has a ttl or a lease keeps it."};
 constexpr Parameter kReverse{

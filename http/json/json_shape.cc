@@ -47,7 +47,7 @@ void BodyReader::read(std::string& field, kv::FieldStyle how) {
 }
 
 void BodyReader::read(std::chrono::milliseconds& field, kv::FieldStyle how) {
-  field = how.has(style::kTtl) ? read_lease_ttl(in_) : in_.duration();
+  field = how.has(style::kTtl) ? read_ttl(in_) : in_.duration();
 }
 
 std::uint64_t BodyReader::number(kv::FieldStyle how, std::uint64_t most) {

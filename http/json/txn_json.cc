@@ -7,6 +7,7 @@
 
 #include "http/routing/params.h"
 #include "http/text/json_reader.h"
+#include "kv/command/codec/txn_codec.h"
 #include "kv/command/requests/description.h"
 
 namespace cairn::http {
@@ -32,8 +33,9 @@ constexpr Named<Relation> kRelations[] = {
     {"eq", Relation::kEqual},       {"ne", Relation::kNotEqual}, {"lt", Relation::kLess},
     {"le", Relation::kLessOrEqual}, {"gt", Relation::kGreater},  {"ge", Relation::kGreaterOrEqual}};
 constexpr Named<OpKind> kOpKinds[] = {
-    {"put", OpKind::kPut},   {"delete", OpKind::kRemove}, {"get", OpKind::kGet},
-    {"list", OpKind::kList}, {"add", OpKind::kAdd},       {"delete_prefix", OpKind::kRemovePrefix}};
+    {"put", OpKind::kPut},    {"delete", OpKind::kRemove}, {"get", OpKind::kGet},
+    {"list", OpKind::kList},  {"add", OpKind::kAdd},       {"delete_prefix", OpKind::kRemovePrefix},
+    {"claim", OpKind::kClaim}};
 
 template <class T, std::size_t N>
 std::optional<T> look_up(const Named<T> (&table)[N], std::string_view name) {
@@ -58,6 +60,7 @@ struct BytesName {
 struct OperationExtras {
   bool value = false, by = false, limit = false, prev = false, lease = false, ttl = false;
   bool start = false, end = false, keep_ttl = false, all = false;
+  bool reverse = false, under = false;
 };
 
 const char* misplaced(const OperationExtras& has, OpKind kind) {
@@ -65,12 +68,15 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
   if (has.value != put) return put ? "put needs \"value\"" : "\"value\" belongs to put";
   if (has.by != (kind == OpKind::kAdd))
     return has.by ? "\"by\" belongs to add" : "add needs \"by\"";
-  if (has.limit && kind != OpKind::kList) return "\"limit\" belongs to list";
-  if ((has.start || has.end) && kind != OpKind::kList)
-    return "\"start\" and \"end\" belong to list";
+  const bool claim = kind == OpKind::kClaim, expires = put || claim || kind == OpKind::kAdd;
+  if (has.under != claim) return claim ? "claim needs \"under\"" : "\"under\" belongs to claim";
+  if (has.limit && !kv::returns_items(kind)) return "\"limit\" belongs to list and claim";
+  if ((has.start || has.end) && !kv::returns_items(kind))
+    return "\"start\" and \"end\" belong to list and claim";
+  if (has.reverse && kind != OpKind::kList) return "\"reverse\" belongs to list";
   if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
-  if (has.lease && !put && kind != OpKind::kAdd) return "\"lease\" belongs to put and add";
-  if (has.ttl && !put && kind != OpKind::kAdd) return "\"ttl\" belongs to put and add";
+  if (has.lease && !expires) return "\"lease\" belongs to put, add and claim";
+  if (has.ttl && !expires) return "\"ttl\" belongs to put, add and claim";
   if (has.keep_ttl && !put && kind != OpKind::kAdd) return "\"keep_ttl\" belongs to put and add";
   if (has.all && kind != OpKind::kRemovePrefix) return "\"all\" belongs to delete_prefix";
   if (has.lease && has.ttl) return "\"lease\" and \"ttl\" exclude each other";
@@ -200,10 +206,11 @@ class TxnReader {
       if (std::exchange(named, true))
         return json_.complain("this is a second operation: give each an object of its own");
       op.kind = *kind;
-      op.key = key(bytes, op.kind == OpKind::kList || op.kind == OpKind::kRemovePrefix);
+      op.key = key(bytes, kv::has_prefix(op));
     });
     if (!named)
-      return json_.complain("expected one of put, delete, get, list, add and delete_prefix");
+      return json_.complain("expected one of put, delete, get, list, add, delete_prefix and claim");
+    if (op.kind == OpKind::kClaim && !has.limit) op.limit = kv::ClaimOptions().limit;
     if (const char* fault = misplaced(has, op.kind)) json_.complain(fault);
     if (op.kind == OpKind::kRemovePrefix && op.key.empty() && !has.all)
       json_.complain(R"(the prefix is empty: add "all":true if you mean all keys)");
@@ -218,6 +225,12 @@ class TxnReader {
       if (std::exchange(is_start ? has.start : has.end, true))
         return json_.complain("this end of the range is given twice");
       (is_start ? op.start : op.end) = bytes.read(json_);
+    } else if (bytes.stem == "under") {
+      if (std::exchange(has.under, true)) return json_.complain("\"under\" comes twice");
+      op.under = bytes.read(json_);
+    } else if (name == "reverse") {
+      has.reverse = true;
+      op.reverse = json_.boolean();
     } else if (name == "by") {
       has.by = true;
       op.by = json_.signed_number();
@@ -242,11 +255,11 @@ class TxnReader {
       has.keep_ttl = true;
       op.keep_ttl = json_.boolean();
     } else {
-      json_.unknown(
-          name,
-          "an operation is put (with value, lease, ttl, keep_ttl, prev), delete (with "
-          "prev), get, list (with limit, start, end), add (with by, lease, ttl, keep_ttl) "
-          "or delete_prefix (with all)");
+      json_.unknown(name,
+                    "an operation is put (with value, lease, ttl, keep_ttl, prev), delete (with "
+                    "prev), get, list (with limit, start, end, reverse), add (with by, lease, ttl, "
+                    "keep_ttl), delete_prefix (with all) or claim (with under, limit, lease, ttl, "
+                    "start, end)");
     }
   }
 
@@ -309,8 +322,9 @@ struct cairn::kv::FieldList<cairn::http::ShownOperation> : FieldListOf<http::Sho
     f.json("created", r.created, only_if(r.kind == Kind::kPut));
     f.json("deleted", r.deleted, only_if(r.kind == Kind::kRemove || r.kind == Kind::kRemovePrefix));
     f.json("item", r.item, only_if(r.kind == Kind::kGet));
-    f.json("items", r.items, only_if(r.kind == Kind::kList));
+    f.json("items", r.items, only_if(returns_items(r.kind)));
     f.json("more", r.more, only_if(r.kind == Kind::kList));
+    f.json("next", r.next.value_or(""), style::kBytes | only_if(r.next.has_value()));
     f.json("prev", r.item, only_if(x.with_previous));
   }
 };

@@ -26,7 +26,7 @@ std::optional<N> parse_digits(std::string_view text) {
 }
 
 bool is_ttl(std::chrono::milliseconds time) {
-  return time >= kv::kTtlMin && time <= kv::kTtlMax;
+  return time >= kv::kTtlMin && time <= kv::kLeaseTtlMax;
 }
 
 bool is_visible(char c) {
@@ -69,13 +69,7 @@ std::optional<kv::LeaseId> parse_lease_id(std::string_view text) noexcept {
 
 std::chrono::milliseconds read_ttl(JsonReader& json) {
   const std::chrono::milliseconds time = json.duration();
-  if (!is_ttl(time)) json.complain("expected 1 second to 30 days");
-  return time;
-}
-
-std::chrono::milliseconds read_lease_ttl(JsonReader& json) {
-  const std::chrono::milliseconds time = json.duration();
-  if (time < kv::kTtlMin || time > kv::kLeaseTtlMax) json.complain("expected 1 second to 10 years");
+  if (!is_ttl(time)) json.complain("expected 1 second to 10 years");
   return time;
 }
 
@@ -126,7 +120,7 @@ std::optional<std::chrono::milliseconds> Params::duration(std::string_view name)
 
 std::chrono::milliseconds Params::ttl() {
   const auto time = duration("ttl");
-  if (time && !is_ttl(*time)) complain("the parameter ttl is not from 1 second to 30 days");
+  if (time && !is_ttl(*time)) complain("the parameter ttl is not from 1 second to 10 years");
   return time.value_or(std::chrono::milliseconds(0));
 }
 

@@ -144,9 +144,8 @@ class Params {
 /// Reads the value of a flag as Params::flag() does. Returns none if it is neither yes nor no.
 [[nodiscard]] std::optional<bool> parse_flag(std::string_view text) noexcept;
 [[nodiscard]] std::optional<kv::LeaseId> parse_lease_id(std::string_view text) noexcept;
-/// These read a duration, and complain unless a key, or a lease, can live that long.
+/// Reads a duration, and complains unless a key or a lease can live that long.
 std::chrono::milliseconds read_ttl(JsonReader& json);
-std::chrono::milliseconds read_lease_ttl(JsonReader& json);
 /// The digits of a revision, 1 .. 2^53 - 1.
 [[nodiscard]] std::optional<kv::Revision> parse_revision(std::string_view text) noexcept;
 

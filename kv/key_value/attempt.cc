@@ -51,15 +51,21 @@ Result<std::optional<Item>> item_after(const TxnOp& write, const std::optional<I
   return std::optional(Item{.key = write.key, .value = std::to_string(*sum), .lease = lease});
 }
 
+/// Returns the keys of which a list has returned all.
+KeyRange keys_seen(KeyRange keys, bool reverse, const std::vector<Item>& items, bool more) {
+  if (!more || items.empty()) return keys;
+  if (reverse) return {items.back().key, std::move(keys.end)};
+  return {std::move(keys.start), key_after(items.back().key)};
+}
+
 /// Adds guards on a listing's highest revision and its count. A key that was added or changed since
 /// has a higher revision than all that were listed, and removals alone lower the count.
 void guard_listing(const TxnOp& list, const TxnOpResult& listed, std::vector<Compare>& guards) {
-  const KeyRange keys = range_of(list);
+  const KeyRange keys = keys_seen(range_of(list), list.reverse, listed.items, listed.more);
   Compare range{.key = keys.start, .number = listed.items.size(), .scope = Compare::Scope::kPrefix};
-  const bool is_cut = listed.more && !listed.items.empty();
-  if (is_cut || has_bounds(list)) {
+  if ((listed.more && !listed.items.empty()) || has_bounds(list)) {
     range.scope = Compare::Scope::kRange;
-    range.end = is_cut ? key_after(listed.items.back().key) : keys.end;
+    range.end = keys.end;
   }
   guards.push_back(range);
   if (listed.items.empty()) return;
@@ -127,7 +133,7 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
   for (; last != writes_.end() && range.contains(last->first); ++last)
     wanted += last->second.kind == TxnOp::Kind::kRemove ? 1 : 0;
   const auto asked = static_cast<std::uint32_t>(std::min<std::uint64_t>(wanted, kListedMax));
-  const auto found = listings_.find({range.start, range.end, asked});
+  const auto found = listings_.find({range.start, range.end, asked, bounds.reverse});
   if (found == listings_.end()) return std::vector{TxnOp::list(std::string(prefix), asked, bounds)};
   const Listing& listing = found->second;
   if (listing.more && (!limit || listing.items.size() < wanted))
@@ -137,8 +143,9 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
 
   std::map<std::string_view, std::optional<Item>> merged;
   for (const Item& item : listing.items) merged.emplace(item.key, item);
+  const KeyRange seen = keys_seen(range, bounds.reverse, listing.items, listing.more);
   for (auto at = first; at != last; ++at) {
-    if (listing.more && at->first > listing.items.back().key) break;
+    if (!seen.contains(at->first)) continue;
     std::optional<Item>& item = merged[at->first];
     auto written = item_after(at->second, item);
     if (!written) return written.error();
@@ -146,7 +153,9 @@ Attempt::Lookup<std::vector<Item>> Attempt::list(std::string_view prefix,
   }
   std::vector<Item> items;
   for (auto& [key, item] : merged)
-    if (item && (!limit || items.size() < *limit)) items.push_back(std::move(*item));
+    if (item) items.push_back(std::move(*item));
+  if (bounds.reverse) std::ranges::reverse(items);
+  if (limit && items.size() > *limit) items.resize(*limit);
   return items;
 }
 
@@ -180,7 +189,8 @@ void Attempt::learn_one(const TxnOp& read, TxnOpResult&& result) {
   listed_ += result.items.size();
   for (const Item& item : result.items) items_.emplace(item.key, item);
   const KeyRange range = range_of(read);
-  listings_[{range.start, range.end, read.limit}] = {std::move(result.items), result.more};
+  listings_[{range.start, range.end, read.limit, read.reverse}] = {std::move(result.items),
+                                                                   result.more};
 }
 
 Result<void> Attempt::write(TxnOp operation) {

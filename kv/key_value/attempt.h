@@ -73,8 +73,8 @@ class Attempt {
 
   std::vector<TxnOp> reads_;
   std::map<std::string, std::optional<Item>, std::less<>> items_;
-  // The results of list reads, by the range's start and end and the limit.
-  std::map<std::tuple<std::string, std::string, std::uint32_t>, Listing> listings_;
+  // The results of list reads, by the range's start and end, the limit and the direction.
+  std::map<std::tuple<std::string, std::string, std::uint32_t, bool>, Listing> listings_;
   std::size_t listed_ = 0;
   std::vector<Compare> guards_;
   std::map<std::string, TxnOp, std::less<>> writes_;

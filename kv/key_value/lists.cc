@@ -74,10 +74,6 @@ bool removes_every_key(const TxnOp& op) {
   return op.kind == TxnOp::Kind::kRemovePrefix && op.key.empty();
 }
 
-bool has_operation(const Txn& txn, bool (*matches)(const TxnOp&)) {
-  return std::ranges::any_of(txn.then, matches) || std::ranges::any_of(txn.otherwise, matches);
-}
-
 bool wants_whole_list(const Request& request) {
   if (const auto* txn = std::get_if<Txn>(&request)) return has_operation(*txn, lists_all);
   if (const auto* leases = std::get_if<LeaseListRequest>(&request)) return asks_for_all(*leases);

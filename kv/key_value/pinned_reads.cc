@@ -34,6 +34,7 @@ void list_pinned(const KeyValue& kv, const TxnOp& list, const ReadOptions& optio
     const KeyRange range = range_of(list);
     scan = {.start = range.start, .end = range.end, .limit = list.limit, .read = options};
   }
+  scan.reverse = list.reverse;
   kv.async_for_each_page(std::move(scan), take,
                          [listed, done = std::move(done)](const Result<std::uint64_t>& walked) {
                            walked ? done(std::move(*listed)) : done(walked.error());

@@ -92,7 +92,7 @@ bool read_item(wire::Item::Reader from, Item& to) {
   to.mod_revision = from.getModRevision();
   to.version = from.getVersion();
   to.lease = from.getLease();
-  to.ttl = std::chrono::milliseconds{from.getTtlMs()};
+  to.ttl = std::chrono::milliseconds(unpack_ttl(from.getTtlMs()));
   return true;
 }
 
@@ -129,7 +129,7 @@ const char* read_extras(wire::WriteExtras::Reader from, Command& to) {
   for (Operation& op : to.operations) {
     if (op.kind != Operation::Kind::kPut) continue;
     op.lease = from.getLease();
-    op.ttl_ms = from.getTtlMs();
+    op.ttl_ms = unpack_ttl(from.getTtlMs());
     op.keep_ttl = from.getKeepTtl();
   }
   if (from.hasFence()) to.fence = fence_of(from.getFence());

@@ -119,7 +119,7 @@ struct Requirement {
 
 struct WriteExtras {
   lease @0 :UInt64;  # of every put, like the time to live
-  ttlMs @1 :UInt32;
+  ttlMs @1 :UInt32;  # packed, see kv/command/codec/lifetime_word.h
   hasRevisions @2 :Bool;
   allButRevisions @3 :Bool;
   revisions @4 :List(UInt64);
@@ -194,7 +194,7 @@ struct Item {
   modRevision @3 :UInt64;
   version @4 :UInt64;
   lease @5 :UInt64;
-  ttlMs @6 :UInt32;  # since version 4
+  ttlMs @6 :UInt32;  # packed; since version 4
 }
 
 struct Answer {

@@ -188,7 +188,7 @@ void fill(const Item& from, wire::Item::Builder to) {
   to.setModRevision(from.mod_revision);
   to.setVersion(from.version);
   to.setLease(from.lease);
-  to.setTtlMs(static_cast<std::uint32_t>(from.ttl.count()));
+  to.setTtlMs(pack_ttl(ttl_ms_of(from.ttl)));
 }
 
 void fill(const Fence& from, wire::Fence::Builder to) {
@@ -208,7 +208,7 @@ void fill(const Command& from, wire::WriteExtras::Builder to) {
                    [](const Operation& op) { return op.kind == Operation::Kind::kPut; });
   if (put != from.operations.end()) {
     to.setLease(put->lease);
-    to.setTtlMs(put->ttl_ms);
+    to.setTtlMs(pack_ttl(put->ttl_ms));
     to.setKeepTtl(put->keep_ttl);
   }
   if (from.fence) fill(*from.fence, to.initFence());

@@ -174,6 +174,7 @@ cairn_library(kv_node
   service/admission/policy_stand_in.cc
   service/admission/token_date.cc
   service/admission/txn_checks.cc
+  service/admission/claim_checks.cc
   service/leases/fenced_queries.cc
   service/leases/keep_alives.cc
   service/leases/lease_branches.cc

@@ -67,6 +67,7 @@ cairn_library(sim
   workloads/order.cc
   workloads/past.cc
   workloads/precedence.cc
+  workloads/queue.cc
   workloads/quotas.cc
   workloads/ranges.cc
   workloads/spanning.cc

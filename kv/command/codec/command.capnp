@@ -60,7 +60,7 @@ struct KeyAndRevision {
 
 struct Lifetime {
   lease @0 :UInt64;
-  ttlMs @1 :UInt32;
+  ttlMs @1 :UInt32;  # packed, see lifetime_word.h
   keepTtl @2 :Bool;  # level 11; it takes a bit that was free
 }
 

@@ -4,7 +4,6 @@
 #include <kj/exception.h>
 
 #include <algorithm>
-#include <limits>
 #include <stdexcept>
 
 #include "kv/command/codec/command.capnp.h"
@@ -358,11 +357,6 @@ bool RevisionSet::contains(Revision revision) const noexcept {
   return (std::find(revisions.begin(), revisions.end(), revision) != revisions.end()) != all_but;
 }
 
-std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl) {
-  return static_cast<std::uint32_t>(std::min<std::uint64_t>(
-      static_cast<std::uint64_t>(ttl.count()), std::numeric_limits<std::uint32_t>::max()));
-}
-
 bool is_plain_write(const Command& command) {
   return command.kind == CommandKind::kWrite && level_of(command) == kFirstLevel &&
          command.idempotency_key.empty();
@@ -383,7 +377,7 @@ std::size_t TxnBody::bytes() const {
   for (const Compare& c : conditions) sum += c.key.size() + c.end.size() + c.value.size();
   for (const auto* branch : {&then, &otherwise})
     for (const TxnOp& op : *branch)
-      sum += op.key.size() + op.value.size() + op.start.size() + op.end.size();
+      sum += op.key.size() + op.value.size() + op.start.size() + op.end.size() + op.under.size();
   return sum;
 }
 

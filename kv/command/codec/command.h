@@ -19,6 +19,7 @@
 #include "cairn/kv/txn.h"
 #include "kv/command/codec/bounds.h"
 #include "kv/command/codec/feature_level.h"
+#include "kv/command/codec/lifetime_word.h"
 
 namespace cairn::kv {
 
@@ -44,7 +45,7 @@ struct Operation {
   std::string key;
   std::string value;
   LeaseId lease = 0;         // kPut: the item ends with this lease
-  std::uint32_t ttl_ms = 0;  // kPut: the item ends after this time
+  std::uint64_t ttl_ms = 0;  // kPut: the item ends after this time
   bool keep_ttl = false;     // kPut, as the only operation of a kWrite: see WriteOptions
   /// Takes the place of `value` after decoding with Values::kInPlace.
   std::string_view value_in_place{};
@@ -53,10 +54,6 @@ struct Operation {
     return value_in_place.empty() ? value : value_in_place;
   }
 };
-
-/// Returns a time to live as commands carry it. One that is negative or does not fit becomes the
-/// highest number, which the gate refuses.
-[[nodiscard]] std::uint32_t ttl_ms_of(std::chrono::milliseconds ttl);
 
 /// The part of a Txn that the log carries beside the fields that every command has.
 struct TxnBody {
@@ -133,7 +130,7 @@ struct Command {
   FeatureLevel level = kFirstLevel;
   /// kWrite and kTxn: if it uses keys of other partitions, the encoded Decide (commit_command.h).
   std::string decide;
-  KeyBounds bounds;  // kRemovePrefix
+  KeyRange bounds;  // kRemovePrefix: narrows the prefix
 };
 
 [[nodiscard]] inline bool adds_with_lifetime(const TxnOp& op) {
@@ -168,21 +165,32 @@ template <class AnyTxn>
          std::ranges::any_of(txn.otherwise, adds_with_lifetime);
 }
 
-template <class AnyTxn>
-[[nodiscard]] bool has_put_keeping_ttl(const AnyTxn& txn) {
-  return std::ranges::any_of(txn.then, is_put_keeping_ttl) ||
-         std::ranges::any_of(txn.otherwise, is_put_keeping_ttl);
+/// Says whether an operation of either branch matches.
+[[nodiscard]] bool has_operation(const auto& txn, const auto& matches) {
+  return std::ranges::any_of(txn.then, matches) || std::ranges::any_of(txn.otherwise, matches);
+}
+
+[[nodiscard]] bool has_put_keeping_ttl(const auto& txn) {
+  return has_operation(txn, is_put_keeping_ttl);
+}
+
+[[nodiscard]] inline bool is_claim(const TxnOp& op) {
+  return op.kind == TxnOp::Kind::kClaim;
+}
+
+[[nodiscard]] inline bool has_long_ttl(const std::vector<Operation>& operations) {
+  return std::ranges::any_of(operations, is_long_ttl, &Operation::ttl_ms);
 }
 
 [[nodiscard]] inline FeatureLevel level_of(const TxnBody& txn) {
+  if (has_operation(txn, is_claim)) return kClaimLevel;
+  if (has_operation(txn, &TxnOp::reverse)) return kReverseListLevel;
+  if (has_operation(txn, [](const TxnOp& op) { return is_long_ttl(ttl_ms_of(op.ttl)); }))
+    return kLongTtlLevel;
   if (has_put_keeping_ttl(txn)) return kPutKeepsTtlLevel;
-  if (std::ranges::any_of(txn.then, &TxnOp::keep_ttl) ||
-      std::ranges::any_of(txn.otherwise, &TxnOp::keep_ttl))
-    return kKeepTtlLevel;
+  if (has_operation(txn, &TxnOp::keep_ttl)) return kKeepTtlLevel;
   if (!txn.result.empty()) return kTxnResultLevel;
-  const auto is_bounded = [](const TxnOp& op) { return has_bounds(op); };
-  if (std::ranges::any_of(txn.then, is_bounded) || std::ranges::any_of(txn.otherwise, is_bounded))
-    return kPrefixBoundsLevel;
+  if (has_operation(txn, [](const TxnOp& op) { return has_bounds(op); })) return kPrefixBoundsLevel;
   return needs_fifth_level(txn) ? kTxnExtensionsLevel : kCoordinationLevel;
 }
 
@@ -192,6 +200,7 @@ template <class AnyTxn>
   const FeatureLevel least = command.decide.empty() ? kFirstLevel : kSpanningLevel;
   if (command.kind == CommandKind::kTxn)
     return std::max({command.level, least, level_of(command.txn)});
+  if (has_long_ttl(command.operations)) return std::max(command.level, kLongTtlLevel);
   if (!command.operations.empty() && command.operations.front().keep_ttl)
     return std::max(command.level, kPutKeepsTtlLevel);
   if (has_bounds(command.bounds)) return std::max(command.level, kPrefixBoundsLevel);

@@ -16,7 +16,11 @@ void plain_fields(auto& f, OfType<TxnId> auto& x) {
   f(x.begun, x.nonce);
 }
 void plain_fields(auto& f, OfType<WantedRead> auto& x) {
-  f(x.range, x.limit, x.value_bytes);
+  constexpr std::uint32_t kReverse = 1U << 31;
+  std::uint32_t limit = x.limit | (x.reverse ? kReverse : 0);
+  f(x.range, limit, x.value_bytes);
+  if_read(x.limit, limit & ~kReverse);
+  if_read(x.reverse, limit >= kReverse);
 }
 void plain_fields(auto& f, OfType<PossiblePut> auto& x) {
   f(x.key, x.value_bytes);
@@ -30,7 +34,14 @@ void plain_fields(auto& f, OfType<RemoteItem> auto& x) {
     x.item.lease, x.item.ttl, x.value_bytes);
 }
 void plain_fields(auto& f, OfType<RemoteRange> auto& x) {
-  f(x.range, x.items, x.unknown_from);
+  constexpr std::uint8_t kCut = 1, kReverse = 2;
+  std::uint8_t flags = (x.unknown_from ? kCut : 0) | (x.reverse ? kReverse : 0);
+  std::string bound = x.unknown_from.value_or("");
+  f(x.range, x.items, flags);
+  if_read(x.reverse, (flags & kReverse) != 0);
+  if ((flags & kCut) == 0) return;
+  f(bound);
+  if_read(x.unknown_from, bound);
 }
 void plain_fields(auto& f, OfType<EndedLease> auto& x) {
   f(x.group, x.id);
@@ -54,7 +65,9 @@ void plain_fields(auto& f, OfType<Decide> auto& x) {
   f(x.stamp, x.id, x.priority, x.participants, x.gathered, x.refusal, x.terms, x.own_uses);
 }
 void plain_fields(auto& f, OfType<Operation> auto& x) {
-  f(x.kind, x.key, x.value, x.lease, x.ttl_ms);
+  std::uint32_t ttl = pack_ttl(x.ttl_ms);
+  f(x.kind, x.key, x.value, x.lease, ttl);
+  if_read(x.ttl_ms, unpack_ttl(ttl));
 }
 void plain_fields(auto& f, OfType<ForfeitedShare> auto& x) {
   f(x.prefix, x.ballot);
@@ -119,6 +132,18 @@ bool keeps_a_ttl(const Outcome& outcome) {
   return std::ranges::contains(outcome.writes, Operation::Kind::kPutKeepingTtl, &Operation::kind);
 }
 
+FeatureLevel level_of_step(const auto& step) {
+  if constexpr (requires { step.reads; }) {
+    if (std::ranges::any_of(step.reads, &WantedRead::reverse)) return kReverseListLevel;
+  } else if constexpr (requires { step.page; }) {
+    if (std::ranges::any_of(step.page.ranges, &RemoteRange::reverse)) return kReverseListLevel;
+  } else if constexpr (requires { step.outcomes; }) {
+    if (std::ranges::any_of(step.outcomes, has_long_ttl, &Outcome::writes)) return kLongTtlLevel;
+    if (std::ranges::any_of(step.outcomes, keeps_a_ttl)) return kKeepTtlLevel;
+  }
+  return kSpanningLevel;
+}
+
 template <class T>
 std::optional<CommitCommand> commit_command_in(std::string_view bytes) {
   std::optional<T> command = from_plain_form<T>(bytes);
@@ -133,8 +158,7 @@ Command commit_table_command(const CommitCommand& command) {
   carrier.kind = CommandKind::kTable;
   carrier.table = kCommitTable;
   const auto* const finish = std::get_if<Finish>(&command);
-  const bool keeps_ttls = finish != nullptr && std::ranges::any_of(finish->outcomes, keeps_a_ttl);
-  carrier.level = keeps_ttls ? kKeepTtlLevel : kSpanningLevel;
+  carrier.level = std::visit([](const auto& step) { return level_of_step(step); }, command);
   PlainWriter write{carrier.record};
   write(StampRequest{finish != nullptr ? finish->at_least : 0},
         static_cast<std::uint8_t>(command.index()));

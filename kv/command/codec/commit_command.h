@@ -52,6 +52,7 @@ struct WantedRead {
   KeyRange range{};
   std::uint32_t limit = 0;        // 0 asks for the one key `range.start`
   std::uint32_t value_bytes = 0;  // how many leading bytes of each value to return
+  bool reverse = false;           // asks for the last keys instead
 };
 
 /// A put that the transaction makes in one of its branches.
@@ -94,8 +95,21 @@ struct RemoteItem {
 struct RemoteRange {
   KeyRange range{};
   std::vector<RemoteItem> items{};  // in key order
-  /// `items` is complete below this key, or for the whole range if the key is unset.
+  /// `items` is complete below this bound, or for the whole range if the bound is unset.
   std::optional<std::string> unknown_from{};
+  /// `items` is complete from the bound on instead. An empty bound then lies after all keys.
+  bool reverse = false;
+
+  /// Says that the walk of the range has ended before this key.
+  void stop_before(std::string_view key) {
+    unknown_from = reverse ? key_after(key) : std::string(key);
+  }
+  /// Returns the keys of which `items` has all, if there are any.
+  [[nodiscard]] std::optional<KeyRange> known() const {
+    if (!unknown_from) return range;
+    if (*unknown_from == (reverse ? range.end : range.start)) return std::nullopt;
+    return reverse ? KeyRange{*unknown_from, range.end} : KeyRange{range.start, *unknown_from};
+  }
 };
 
 struct EndedLease {
@@ -253,7 +267,7 @@ using CommitCommand = std::variant<Prepare, Finish, Abort, Gather, Stage>;
 /// The first item that a Decide needed from another partition and was not given.
 struct MissingItems {
   std::uint32_t use = 0;  // the position among the command's key uses
-  std::string from{};     // the first missing key of that use
+  std::string from{};     // the first missing key of that use; in reverse, the end of those keys
 };
 
 /// Reports that a command hit the locks of an undecided transaction, lost its own locks, or lacks

@@ -27,7 +27,8 @@ void write_key_and_revision(const std::string& key, Revision revision,
 
 bool extensions_fit(const kv::Command& command) {
   const bool may_decide = command.kind == CommandKind::kTxn || !command.operations.empty();
-  if (!command.decide.empty() && !may_decide) return false;
+  if (!command.decide.empty() && (!may_decide || has_operation(command.txn, is_claim)))
+    return false;
   if (command.fence && command.fence->name.size() > kCommandKeyBytesMax) return false;
   for (const auto& required : command.requirements)
     if (required.key.empty() || required.key.size() > kCommandKeyBytesMax) return false;
@@ -54,7 +55,7 @@ Command::Body::Builder write_extensions(const kv::Command& command, Extended::Bu
   auto lifetimes = out.initLifetimes(static_cast<capnp::uint>(command.operations.size()));
   for (capnp::uint i = 0; i < lifetimes.size(); ++i) {
     lifetimes[i].setLease(command.operations[i].lease);
-    lifetimes[i].setTtlMs(command.operations[i].ttl_ms);
+    lifetimes[i].setTtlMs(pack_ttl(command.operations[i].ttl_ms));
     lifetimes[i].setKeepTtl(command.operations[i].keep_ttl);
   }
   return out.initInner().getBody();
@@ -73,7 +74,7 @@ bool read_extensions(Extended::Reader in, kv::Command& command) {
     command.requirements.push_back({std::string(as_view(one.getKey())), one.getRevision()});
   for (capnp::uint i = 0; i < lifetimes.size(); ++i) {
     command.operations[i].lease = lifetimes[i].getLease();
-    command.operations[i].ttl_ms = lifetimes[i].getTtlMs();
+    command.operations[i].ttl_ms = unpack_ttl(lifetimes[i].getTtlMs());
     command.operations[i].keep_ttl = lifetimes[i].getKeepTtl();
   }
   return is_extended(command);  // Refuse an empty wrapper: each value has one byte form.

@@ -16,7 +16,7 @@ inline constexpr FeatureLevel kRevisionSetsLevel = 2;
 inline constexpr FeatureLevel kCoordinationLevel = 3;
 /// Adds users, roles, tokens and quotas.
 inline constexpr FeatureLevel kAccessLevel = 4;
-/// kv/FORMAT.md lists what levels 5 to 11 add. Code uses an alias for each feature, defined below
+/// kv/FORMAT.md lists what levels 5 to 12 add. Code uses an alias for each feature, defined below
 /// or beside the feature.
 inline constexpr FeatureLevel kFifthLevel = 5;
 inline constexpr FeatureLevel kSixthLevel = 6;
@@ -25,6 +25,7 @@ inline constexpr FeatureLevel kEighthLevel = 8;
 inline constexpr FeatureLevel kNinthLevel = 9;
 inline constexpr FeatureLevel kTenthLevel = 10;
 inline constexpr FeatureLevel kEleventhLevel = 11;
+inline constexpr FeatureLevel kTwelfthLevel = 12;
 
 /// A node may compress its tables and its event log.
 inline constexpr FeatureLevel kCompressionLevel = kFifthLevel;
@@ -70,10 +71,16 @@ inline constexpr FeatureLevel kKeepTtlLevel = kEighthLevel;
 inline constexpr FeatureLevel kLongLeasesLevel = kEighthLevel;
 /// A put may keep the expiry of its key.
 inline constexpr FeatureLevel kPutKeepsTtlLevel = kEleventhLevel;
+/// A transaction may claim jobs.
+inline constexpr FeatureLevel kClaimLevel = kTwelfthLevel;
+/// A list in the log may go backward.
+inline constexpr FeatureLevel kReverseListLevel = kTwelfthLevel;
+/// A key's ttl may be longer than 30 days.
+inline constexpr FeatureLevel kLongTtlLevel = kTwelfthLevel;
 
 /// The lowest level that a peer must offer, and at which a group serves.
 inline constexpr FeatureLevel kOldestPeerLevel = kTenthLevel;
 /// The highest level that this build can apply.
-inline constexpr FeatureLevel kNewestLevel = kEleventhLevel;
+inline constexpr FeatureLevel kNewestLevel = kTwelfthLevel;
 
 }  // namespace cairn::kv

@@ -37,10 +37,21 @@ void visit_condition(const Compare& compare, const KeyUseVisitor& visit) {
   visit(use);
 }
 
+void visit_claim(const TxnOp& claim, TxnPart part, const KeyUseVisitor& visit) {
+  const KeyRange jobs = range_of(claim), claims = range_of_prefix(claim.under);
+  visit({.range = &jobs, .limit = kWholeRange, .read_bytes = kWholeValue, .part = part});
+  visit(
+      {.range = &claims, .limit = kWholeRange, .writes = true, .lease = claim.lease, .part = part});
+}
+
 void visit_branch(const std::vector<TxnOp>& operations, TxnPart part, const KeyUseVisitor& visit) {
   using Kind = TxnOp::Kind;
   std::uint64_t hidden = 0;  // keys that the branch has removed, which a list must skip
   for (const TxnOp& op : operations) {
+    if (is_claim(op)) {
+      visit_claim(op, part, visit);
+      continue;
+    }
     const bool reads = only_reads(op) || op.kind == Kind::kAdd || op.return_previous || op.keep_ttl;
     KeyUse use{.key = op.key,
                .read_bytes = reads ? kWholeValue : 0,
@@ -48,7 +59,8 @@ void visit_branch(const std::vector<TxnOp>& operations, TxnPart part, const KeyU
                .puts = op.kind == Kind::kPut || op.kind == Kind::kAdd,
                .value_bytes = op.kind == Kind::kAdd ? kLongestSumBytes : op.value.size(),
                .lease = op.lease,
-               .part = part};
+               .part = part,
+               .reverse = op.reverse};
     KeyRange range;
     if (has_prefix(op)) {
       range = range_of(op);

@@ -28,6 +28,7 @@ struct KeyUse {
   std::size_t value_bytes = 0;
   LeaseId lease = 0;
   TxnPart part = TxnPart::kConditions;  // always kConditions in a batch
+  bool reverse = false;                 // `limit` counts from the end of the range
 };
 
 /// Returns the key whose partition answers a write or a transaction, and so keeps the answer for

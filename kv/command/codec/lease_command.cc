@@ -117,8 +117,8 @@ LockState lock_state_of(std::string_view name, const LockStatus& lock) {
 }
 
 bool has_long_lease(const LeaseCommand& command) {
-  return is_long_lease_ttl(command.ttl_ms) ||
-         std::ranges::any_of(command.renewals, is_long_lease_ttl, &Renewal::life_ms);
+  return is_long_ttl(command.ttl_ms) ||
+         std::ranges::any_of(command.renewals, is_long_ttl, &Renewal::life_ms);
 }
 
 Command lease_table_command(const LeaseCommand& command) {

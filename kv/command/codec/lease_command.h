@@ -29,10 +29,6 @@ inline constexpr std::uint32_t kPlaceLifeMs = 3000;
 /// last saw the token.
 inline constexpr std::uint32_t kFenceMemoryMs = 120'000;
 
-/// Says whether a lease's ttl, or what is left of it, needs kLongLeasesLevel.
-[[nodiscard]] constexpr bool is_long_lease_ttl(std::uint64_t ms) {
-  return ms > static_cast<std::uint64_t>(kTtlMax.count());
-}
 /// These write and read a lease's ttl. It is a u32; if that is 2^32 - 1, the ttl follows as a u64.
 void append_lease_ttl(std::string& out, std::uint64_t ms);
 [[nodiscard]] std::uint64_t read_lease_ttl(ByteReader& in);

@@ -22,6 +22,8 @@ inline constexpr std::size_t kCommandRevisionsMax = 1024;  // listed in one cond
 inline constexpr std::size_t kTxnEndBytesMax = kCommandKeyBytesMax + 1;
 /// The keys that the prefixes, ranges and lists of one transaction may visit together.
 inline constexpr std::uint32_t kTxnVisitsMax = 10'000;
+/// The claims of one branch. Each may visit kTxnVisitsMax keys of its own.
+inline constexpr std::size_t kBranchClaimsMax = 16;
 /// The bytes of keys and values that one transaction may read.
 inline constexpr std::size_t kTxnReadBytesMax = 64u << 20;
 inline constexpr std::size_t kAnswerRecordBytesMax = 9u << 20;  // holds the largest item

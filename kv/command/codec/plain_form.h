@@ -28,6 +28,13 @@ void plain_fields(auto& f, OfType<KeyRange> auto& x) {
   f(x.start, x.end);
 }
 
+/// Sets a field that has another form in the bytes. It does nothing while the struct is written,
+/// since its fields are const then.
+template <class Field>
+void if_read(Field& field, const auto& value) {
+  if constexpr (!std::is_const_v<Field>) field = value;
+}
+
 /// A string or vector whose length prefix is not 32 bits: `f(counted<std::uint16_t>(x.name))`.
 template <class Count, class T>
 struct CountedField {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "kv/command/codec/lifetime_word.h"
@@ -20,6 +21,7 @@ constexpr std::uint8_t kPreviousFlag = 1;
 constexpr std::uint8_t kAddLifetimeFlag = 2;
 constexpr std::uint8_t kBoundsFlag = 4;
 constexpr std::uint8_t kKeepTtlFlag = 8;
+constexpr std::uint8_t kReverseFlag = 16;
 constexpr std::size_t kCompareBytesMin = 15;
 constexpr std::size_t kTxnOpBytesMin = 6;
 constexpr std::size_t kResultItemBytesMin = 40;
@@ -47,12 +49,19 @@ bool compare_fits(const Compare& compare) {
 
 bool txn_op_fits(const TxnOp& op) {
   using Kind = TxnOp::Kind;
-  if (op.kind > Kind::kRemovePrefix || op.key.size() > kCommandKeyBytesMax) return false;
+  if (op.kind > Kind::kClaim || std::max(op.key.size(), op.under.size()) > kCommandKeyBytesMax)
+    return false;
+  if ((op.reverse && op.kind != Kind::kList) || op.under.empty() == is_claim(op)) return false;
   if (op.keep_ttl && op.kind != Kind::kAdd && op.kind != Kind::kPut) return false;
-  if (op.kind == Kind::kList) return op.limit >= 1 && op.limit <= kTxnVisitsMax && bounds_fit(op);
+  if (returns_items(op.kind)) return op.limit >= 1 && op.limit <= kTxnVisitsMax && bounds_fit(op);
   if (has_bounds(op)) return false;
   if (op.kind == Kind::kRemovePrefix) return true;
   return !op.key.empty() && op.value.size() <= kCommandValueBytesMax;
+}
+
+bool branch_fits(const std::vector<TxnOp>& branch) {
+  return std::ranges::all_of(branch, txn_op_fits) &&
+         std::cmp_less_equal(std::ranges::count_if(branch, is_claim), kBranchClaimsMax);
 }
 
 template <class Out>
@@ -89,18 +98,20 @@ void write_branch(Out& out, const std::vector<TxnOp>& branch) {
     const bool timed_add = adds_with_lifetime(op);
     out.le(static_cast<std::uint8_t>(
         (op.return_previous ? kPreviousFlag : 0) | (timed_add ? kAddLifetimeFlag : 0) |
-        (has_bounds(op) ? kBoundsFlag : 0) | (op.keep_ttl ? kKeepTtlFlag : 0)));
+        (has_bounds(op) ? kBoundsFlag : 0) | (op.keep_ttl ? kKeepTtlFlag : 0) |
+        (op.reverse ? kReverseFlag : 0)));
     out.sized(op.key);
     if (has_bounds(op)) {
       out.sized(op.start);
       out.sized(op.end);
     }
-    if (op.kind == TxnOp::Kind::kList) out.le(std::uint32_t{op.limit});
+    if (returns_items(op.kind)) out.le(std::uint32_t{op.limit});
+    if (is_claim(op)) out.sized(op.under);
     if (op.kind == TxnOp::Kind::kAdd) out.le(static_cast<std::uint64_t>(op.by));
     if (op.kind == TxnOp::Kind::kPut) out.sized(op.value);
-    if (op.kind != TxnOp::Kind::kPut && !timed_add) continue;
+    if (op.kind != TxnOp::Kind::kPut && !timed_add && !is_claim(op)) continue;
     out.le(op.lease);
-    out.le(ttl_ms_of(op.ttl));
+    out.le(pack_ttl(ttl_ms_of(op.ttl)));
   }
 }
 
@@ -123,7 +134,8 @@ bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
   for (TxnOp& op : branch) {
     op.kind = read_byte<TxnOp::Kind>(in);
     const auto flags = in.le<std::uint8_t>();
-    if (flags > (kPreviousFlag | kAddLifetimeFlag | kBoundsFlag | kKeepTtlFlag)) return false;
+    if (flags >= 2 * kReverseFlag) return false;
+    op.reverse = (flags & kReverseFlag) != 0;
     op.keep_ttl = (flags & kKeepTtlFlag) != 0;
     op.return_previous = (flags & kPreviousFlag) != 0;
     const bool timed_add = (flags & kAddLifetimeFlag) != 0;
@@ -132,11 +144,13 @@ bool read_branch(ByteReader& in, std::vector<TxnOp>& branch) {
     op.start = bounded ? in.sized() : std::string_view();
     op.end = bounded ? in.sized() : std::string_view();
     const bool puts = op.kind == TxnOp::Kind::kPut;
-    op.limit = op.kind == TxnOp::Kind::kList ? in.le<std::uint32_t>() : 0;
+    op.limit = returns_items(op.kind) ? in.le<std::uint32_t>() : 0;
+    op.under = is_claim(op) ? in.sized() : std::string_view();
     op.by = op.kind == TxnOp::Kind::kAdd ? static_cast<std::int64_t>(in.le<std::uint64_t>()) : 0;
     op.value = puts ? in.sized() : std::string_view();
-    op.lease = puts || timed_add ? in.le<std::uint64_t>() : 0;
-    op.ttl = RemainingTtl(puts || timed_add ? in.le<std::uint32_t>() : 0);
+    const bool has_lifetime = puts || timed_add || is_claim(op);
+    op.lease = has_lifetime ? in.le<std::uint64_t>() : 0;
+    op.ttl = RemainingTtl(has_lifetime ? unpack_ttl(in.le<std::uint32_t>()) : 0);
     if (timed_add != adds_with_lifetime(op) || bounded != has_bounds(op)) return false;
   }
   return true;
@@ -172,14 +186,15 @@ bool read_result(ByteReader& in, TxnOpResult& result) {
   if (result.kind == Kind::kAdd) result.number = static_cast<std::int64_t>(in.le<std::uint64_t>());
   if (result.kind == Kind::kRemove || result.kind == Kind::kRemovePrefix)
     result.deleted = in.le<std::uint32_t>();
-  if (result.kind == Kind::kList) {
+  if (returns_items(result.kind)) {
     result.more = read_byte<bool>(in);
+    if (result.kind == Kind::kClaim && std::exchange(result.more, false)) result.next = in.sized();
     result.items.resize(in.count(in.le<std::uint32_t>(), kResultItemBytesMin));
     for (Item& item : result.items) item = read_result_item(in);
   } else if (read_byte<bool>(in)) {
     result.item = read_result_item(in);
   }
-  return in.ok() && result.kind <= Kind::kRemovePrefix;
+  return in.ok() && result.kind <= Kind::kClaim;
 }
 
 }  // namespace
@@ -198,9 +213,8 @@ bool well_formed(const TxnBody& txn) {
   return std::max({txn.conditions.size(), txn.then.size(), txn.otherwise.size()}) <=
              kCommandOperationsMax &&
          txn.result.size() <= kTxnResultBytesMax &&
-         std::ranges::all_of(txn.conditions, compare_fits) &&
-         std::ranges::all_of(txn.then, txn_op_fits) &&
-         std::ranges::all_of(txn.otherwise, txn_op_fits);
+         std::ranges::all_of(txn.conditions, compare_fits) && branch_fits(txn.then) &&
+         branch_fits(txn.otherwise);
 }
 
 std::string_view first_key_of(const TxnBody& txn) {
@@ -244,7 +258,8 @@ std::size_t memory_held_by(const TxnBody& txn) {
     held += c.key.capacity() + c.end.capacity() + c.value.capacity();
   for (const auto* branch : {&txn.then, &txn.otherwise})
     for (const TxnOp& op : *branch)
-      held += op.key.capacity() + op.value.capacity() + op.start.capacity() + op.end.capacity();
+      held += op.key.capacity() + op.value.capacity() + op.start.capacity() + op.end.capacity() +
+              op.under.capacity();
   return held;
 }
 
@@ -261,8 +276,9 @@ void append_result(std::string& record, const TxnOpResult& result) {
   if (result.kind == Kind::kAdd) append_le(record, static_cast<std::uint64_t>(result.number));
   if (result.kind == Kind::kRemove || result.kind == Kind::kRemovePrefix)
     append_le(record, static_cast<std::uint32_t>(result.deleted));
-  if (result.kind == Kind::kList) {
-    append_byte(record, result.more);
+  if (returns_items(result.kind)) {
+    append_byte(record, result.more || result.next);
+    if (result.next) append_sized(record, *result.next);
     append_le(record, static_cast<std::uint32_t>(result.items.size()));
     for (const Item& item : result.items) append_result_item(record, item);
     return;

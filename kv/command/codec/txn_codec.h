@@ -19,9 +19,13 @@ namespace cairn::kv {
 [[nodiscard]] inline bool reads_value(const Compare& compare) {
   return compare.field == Compare::Field::kValue || compare.field == Compare::Field::kValueAsNumber;
 }
+/// Says whether operations of this kind have a limit and bounds, and their results have items.
+[[nodiscard]] inline bool returns_items(TxnOp::Kind kind) {
+  return kind == TxnOp::Kind::kList || kind == TxnOp::Kind::kClaim;
+}
 /// Says whether TxnOp::key is a prefix.
 [[nodiscard]] inline bool has_prefix(const TxnOp& op) {
-  return op.kind == TxnOp::Kind::kList || op.kind == TxnOp::Kind::kRemovePrefix;
+  return returns_items(op.kind) || op.kind == TxnOp::Kind::kRemovePrefix;
 }
 /// Returns the keys of an operation that has a prefix.
 [[nodiscard]] inline KeyRange range_of(const TxnOp& op) {

@@ -10,10 +10,11 @@ namespace cairn::kv {
 namespace {
 
 void audit_txn_op(const TxnOp& op, AuditAct::Branch branch, AuditRecord& record) {
-  constexpr std::array kActions{"put", "delete", "get", "list", "add", "delete_prefix"};
+  constexpr std::array kActions{"put", "delete", "get", "list", "add", "delete_prefix", "claim"};
   if (!only_reads(op)) record.reads_only = false;
   AuditFields& fields = record.act(action_name(op.kind, kActions), branch);
   fields.text(has_prefix(op) ? "prefix" : "key", op.key)
+      .text_if_any("under", op.under)
       .text_if_any("start", op.start)
       .text_if_any("end", op.end)
       .text("branch", branch == AuditAct::Branch::kThen ? "then" : "otherwise");
@@ -45,7 +46,8 @@ bool list_compare_needs(const Compare& compare, NeedList& list) {
 }
 
 bool list_op_needs(const TxnOp& op, NeedList& list) {
-  if (op.lease != 0 || op.ttl.count() != 0) list.add(NeedList::kLease, NeedList::kKey, op.key);
+  if ((op.lease != 0 || op.ttl.count() != 0) && !is_claim(op))
+    list.add(NeedList::kLease, NeedList::kKey, op.key);
   if (op.return_previous) list.add(NeedList::kRead, NeedList::kKey, op.key);
   switch (op.kind) {
     case TxnOp::Kind::kGet:
@@ -60,6 +62,10 @@ bool list_op_needs(const TxnOp& op, NeedList& list) {
       return list.add(NeedList::kWrite, NeedList::kKey, op.key);
     case TxnOp::Kind::kRemovePrefix:
       return list.add(NeedList::kWrite, NeedList::kPrefix, op.key);
+    case TxnOp::Kind::kClaim:
+      list.add(NeedList::kRead, NeedList::kPrefix, op.key);
+      list.add(NeedList::kLease, NeedList::kPrefix, op.under);
+      return list.add(NeedList::kWrite, NeedList::kPrefix, op.under);
   }
   return false;
 }

@@ -14,7 +14,7 @@ inline constexpr auto kLastEnumerator<Compare::Field> = Compare::Field::kValueAs
 template <>
 inline constexpr auto kLastEnumerator<Compare::Relation> = Compare::Relation::kGreaterOrEqual;
 template <>
-inline constexpr auto kLastEnumerator<TxnOp::Kind> = TxnOp::Kind::kRemovePrefix;
+inline constexpr auto kLastEnumerator<TxnOp::Kind> = TxnOp::Kind::kClaim;
 
 // A transaction has no JSON names here, because http/json/txn_json.h gives it a form of its own.
 
@@ -53,6 +53,8 @@ struct FieldList<TxnOp> : FieldListOf<TxnOp> {
     f(9, x.start);
     f(10, x.end);
     f(11, x.keep_ttl);
+    f(12, x.reverse);
+    f(13, x.under);
   }
 };
 
@@ -83,6 +85,7 @@ struct FieldList<TxnOpResult> : FieldListOf<TxnOpResult> {
     f(6, x.item);
     f(7, x.items);
     f(8, x.more);
+    f(9, x.next);
   }
 };
 

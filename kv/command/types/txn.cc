@@ -50,7 +50,19 @@ TxnOp TxnOp::list(StringArg prefix, ListLimit limit, KeyBounds bounds) {
           .key = std::move(prefix),
           .limit = limit,
           .start = std::move(bounds.start),
-          .end = std::move(bounds.end)};
+          .end = std::move(bounds.end),
+          .reverse = bounds.reverse};
+}
+
+TxnOp TxnOp::claim(StringArg jobs, StringArg under, ClaimOptions options) {
+  return {.kind = Kind::kClaim,
+          .key = std::move(jobs),
+          .limit = options.limit,
+          .lease = options.lease,
+          .ttl = options.ttl,
+          .start = std::move(options.start),
+          .end = std::move(options.end),
+          .under = std::move(under)};
 }
 
 TxnOp TxnOp::add(StringArg key, std::int64_t by) {

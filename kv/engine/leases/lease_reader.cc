@@ -179,23 +179,24 @@ struct OverdueWalk {
     return {};
   }
 
-  EngineResult<void> look_at_key(const KeyUse& use) {
+  EngineResult<void> look_at_use(const KeyUse& use) {
     if (use.lease != 0)
       if (auto done = look_at_lease(group, use.lease); !done) return done;
+    if (use.range != nullptr) return look_at_range(*use.range, use.limit, use.reverse);
     const auto meta = group.meta_of(use.key);
     if (!meta) return meta.error();
     return *meta ? look_at_item(use.key, **meta) : EngineResult<void>();
   }
 
   /// Only keys that have not expired count towards the limit.
-  EngineResult<void> look_at_range(const KeyRange& range, std::uint32_t limit) {
+  EngineResult<void> look_at_range(const KeyRange& range, std::uint32_t limit, bool reverse) {
     Cursor cursor(group.database, group.prefix(Space::kCurrent), group.moment, false,
                   Cursor::Begin::kNowhere);
     cursor.leave_values_in_files();
-    cursor.stop_at(range.end);
     const std::size_t before = found.removal.operations().size();
     std::size_t seen = 0;
-    for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+    for (cursor.seek_range(range, reverse); cursor.valid() && range.contains(cursor.key());
+         cursor.next()) {
       if (has_enough() || seen++ >= limit + found.removal.operations().size() - before) break;
       const std::optional<ItemMeta> meta = parse_stored_item(cursor.value());
       if (!meta) return group.database.corrupt();
@@ -232,10 +233,7 @@ boost::system::result<Overdue> LeaseReader::overdue(
   EngineResult<void> done;
   for_each_key_use(command, [&](const KeyUse& use) {
     if (!done || walk.has_enough()) return;
-    if (use.range != nullptr)
-      done = walk.look_at_range(*use.range, use.limit);
-    else if (is_here(use.key))
-      done = walk.look_at_key(use);
+    if (use.range != nullptr || is_here(use.key)) done = walk.look_at_use(use);
   });
   if (!done) return done.error();
   return std::move(walk.found);

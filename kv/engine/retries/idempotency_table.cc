@@ -56,7 +56,7 @@ std::uint64_t word_of(std::string_view suffix, std::string_view record) {
 void append_extensions(std::string& form, const Command& command) {
   for (const Operation& operation : command.operations) {
     append_le(form, operation.lease);
-    append_le(form, operation.ttl_ms);
+    append_le(form, pack_ttl(operation.ttl_ms));
     if (operation.keep_ttl) form += "keep_ttl";
   }
   append_le(form, static_cast<std::uint32_t>(command.requirements.size()));

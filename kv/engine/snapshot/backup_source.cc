@@ -38,7 +38,7 @@ EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(const Database&
   if (!ownership) return ownership.error();
   if (cut == nullptr && *ownership && !(*ownership)->owned.is_everything())
     return EngineError::kSuperseded;
-  record->level = std::min(record->level, kBackupLevel);
+  record->level = backup_level_at(record->level);
   return GroupSnapshot::at(database, moment, cluster, group, *record, is_status_of_backups);
 }
 

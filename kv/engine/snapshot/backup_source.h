@@ -10,9 +10,12 @@
 
 namespace cairn::kv {
 
-/// The newest level that has changed the state. A backup names no higher one, so that every version
-/// which knows all its records restores it. A restored cluster raises its level by itself.
-inline constexpr FeatureLevel kBackupLevel = kTenthLevel;
+/// Returns the newest level up to `level` that has changed the state. A backup names no higher one,
+/// so that every version which knows all its records restores it. A restored cluster raises its
+/// level by itself.
+[[nodiscard]] constexpr FeatureLevel backup_level_at(FeatureLevel level) {
+  return level == kEleventhLevel ? kTenthLevel : level;
+}
 
 [[nodiscard]] EngineResult<std::unique_ptr<SnapshotSource>> take_backup_source(
     const Database& database, std::uint64_t cluster, raft::GroupId group, const CutPoint* cut);

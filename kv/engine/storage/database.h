@@ -20,6 +20,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/command/util/range.h"
 #include "kv/engine/storage/buffer/flusher.h"
 #include "kv/engine/storage/buffer/value_mover.h"
 #include "kv/engine/storage/buffer/write_buffer.h"
@@ -102,6 +103,11 @@ class Cursor {
   void seek(std::string_view suffix);
   /// To the last key < `suffix`, empty: to the last of all; from there with prev().
   void seek_below(std::string_view suffix);
+  /// Begins a walk of `range`, which must outlive the cursor. The caller tests for its end.
+  void seek_range(const KeyRange& range, bool reverse = false) {
+    stop_at(reverse ? range.start : range.end);
+    reverse ? seek_below(range.end) : seek(range.start);
+  }
   void next() { step(); }
   void prev() { step(); }
   /// False at the ends and after an error: ask status().

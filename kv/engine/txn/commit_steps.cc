@@ -164,8 +164,7 @@ EngineResult<void> remove_older_keys(Applying& late, const std::string& prefix) 
   const KeyRange range = range_of_prefix(prefix);
   Cursor cursor(late.database, late.group.current_prefix, nullptr, true, Cursor::Begin::kNowhere);
   cursor.leave_values_in_files();
-  cursor.stop_at(range.end);
-  for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+  for (cursor.seek_range(range); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
     if (!late.group.owns(cursor.key())) continue;
     const auto known = late.items.look_up(late.group, cursor.key());
     if (!known) return known.error();

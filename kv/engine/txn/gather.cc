@@ -42,13 +42,14 @@ class ItemGatherer {
   }
 
   EngineResult<void> read_range(const WantedRead& read) {
-    RemoteRange& range = gathered.ranges.emplace_back(RemoteRange{read.range});
+    RemoteRange& range =
+        gathered.ranges.emplace_back(RemoteRange{.range = read.range, .reverse = read.reverse});
     if (read.range.empty()) return {};
     if (room_.is_full()) {
-      range.unknown_from = read.range.start;
+      range.unknown_from = read.reverse ? read.range.end : read.range.start;
       return {};
     }
-    return source_.walk(read.range, [&](Item&& item) {
+    const auto walked = source_.walk(read.range, read.reverse, [&](Item&& item) {
       const auto value_bytes = static_cast<std::uint32_t>(item.value.size());
       keep_wanted(read, item);
       RemoteItem remote{group_, std::move(item), value_bytes};
@@ -57,9 +58,11 @@ class ItemGatherer {
         return true;
       }
       room_.take_bound(remote.item.key);
-      range.unknown_from = std::move(remote.item.key);
+      range.stop_before(remote.item.key);
       return false;
     });
+    if (read.reverse) std::ranges::reverse(range.items);
+    return walked;
   }
 
   Gathered gathered;

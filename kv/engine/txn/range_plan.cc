@@ -145,7 +145,7 @@ class RangePlanner {
     }
     const KeyRange range = range_of_span(span);
     const auto walked =
-        revision == 0 ? source_.walk(range, counted) : past_(range, revision, counted);
+        revision == 0 ? source_.walk(range, false, counted) : past_(range, revision, counted);
     if (!walked) fail(walked.error());
   }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <span>
 #include <utility>
 
 #include "kv/command/codec/footprint.h"
@@ -17,10 +18,9 @@ std::string_view key_of_remote(const RemoteItem* remote) {
 void add_page(const Gathered& page, std::vector<const RemoteItem*>& items,
               std::vector<KeyRange>& whole) {
   for (const RemoteItem& remote : page.keys) items.push_back(&remote);
-  for (const auto& [range, found, unknown_from] : page.ranges) {
-    for (const RemoteItem& remote : found) items.push_back(&remote);
-    if (unknown_from != range.start)
-      whole.push_back({range.start, unknown_from.value_or(range.end)});
+  for (const RemoteRange& range : page.ranges) {
+    for (const RemoteItem& remote : range.items) items.push_back(&remote);
+    if (std::optional<KeyRange> known = range.known()) whole.push_back(std::move(*known));
   }
 }
 
@@ -48,7 +48,7 @@ RemoteKeys::RemoteKeys(const Command& command, const Decide& decide,
   for_each_key_use(command, [&](const KeyUse& use) {
     members_.push_back({use.range == nullptr ? std::optional(use.key) : std::nullopt,
                         use.read_bytes,
-                        std::ranges::binary_search(decide.own_uses, members_.size())});
+                        std::ranges::binary_search(decide.own_uses, members_.size()), use.reverse});
   });
   std::vector<KeyRange> whole;
   add_page(gathered_, items_, whole);
@@ -92,42 +92,56 @@ boost::system::result<std::optional<Item>> RemoteKeys::item(std::string_view key
   return remote->item.version != 0 ? std::optional(at_full_size(*remote)) : std::nullopt;
 }
 
-boost::system::result<void> RemoteKeys::walk(const KeyRange& range, const Visitor& visit) {
-  if (members_[position_].is_own) return own_.walk(range, visit);
-  const std::optional<std::string> unknown_from = unknown_in(range);
-  auto next = first_from(range.start);
-  const std::string& known_end = unknown_from ? *unknown_from : range.end;
-  const auto last = unknown_from || !range.end.empty() ? first_from(known_end) : items_.end();
+boost::system::result<void> RemoteKeys::walk(const KeyRange& range, bool reverse,
+                                             const Visitor& visit) {
+  if (members_[position_].is_own) return own_.walk(range, reverse, visit);
+  const RemoteRange reach = reach_in(range, reverse);
+  const std::optional<KeyRange> known = reach.known();
+  std::span<const RemoteItem* const> rest;
+  if (known)
+    rest = {first_from(known->start), known->end.empty() ? items_.end() : first_from(known->end)};
   bool goes_on = true;
-  const auto visit_remote_below = [&](const std::string* key) {
-    for (; goes_on && next != last && (!key || (*next)->item.key < *key); ++next)
-      if ((*next)->item.version != 0)
-        goes_on = require_value(**next) && visit(at_full_size(**next));
-    if (goes_on && unknown_from && (!key || *key >= *unknown_from)) {
-      miss(*unknown_from);
+  const auto visit_remote_before = [&](const std::string* key) {
+    for (; goes_on && !rest.empty();
+         rest = reverse ? rest.first(rest.size() - 1) : rest.subspan(1)) {
+      const RemoteItem& next = *(reverse ? rest.back() : rest.front());
+      if (key && (reverse ? next.item.key <= *key : next.item.key >= *key)) break;
+      if (next.item.version != 0) goes_on = require_value(next) && visit(at_full_size(next));
+    }
+    if (goes_on && reach.unknown_from && !(key && known && known->contains(*key))) {
+      miss(*reach.unknown_from);
       goes_on = false;
     }
     return goes_on;
   };
-  auto walked = own_.walk(range, [&](Item&& own) {
-    goes_on = visit_remote_below(&own.key) && visit(std::move(own));
+  auto walked = own_.walk(range, reverse, [&](Item&& own) {
+    goes_on = visit_remote_before(&own.key) && visit(std::move(own));
     return goes_on;
   });
   if (!walked) return walked;
-  visit_remote_below(nullptr);
+  visit_remote_before(nullptr);
   if (missing_) return items_missing();
   return {};
 }
 
-std::optional<std::string> RemoteKeys::unknown_in(const KeyRange& range) const {
-  if (whole_.covers(range)) return std::nullopt;
-  const KeyRange* const known = whole_.around(range.start);
-  return known != nullptr ? known->end : range.start;
+RemoteRange RemoteKeys::reach_in(const KeyRange& range, bool reverse) const {
+  RemoteRange reach{.range = range, .reverse = reverse};
+  if (whole_.covers(range)) return reach;
+  if (reverse) {
+    const std::vector<KeyRange> parts = whole_.within(range);
+    const bool has_end = !parts.empty() && parts.back().end == range.end;
+    reach.unknown_from = has_end ? parts.back().start : range.end;
+  } else {
+    const KeyRange* const known = whole_.around(range.start);
+    reach.unknown_from = known != nullptr ? known->end : range.start;
+  }
+  return reach;
 }
 
 bool RemoteKeys::require_value(const RemoteItem& remote) {
   const std::uint32_t needed = std::min(members_[position_].read_bytes, remote.value_bytes);
-  if (remote.item.value.size() < needed) miss(remote.item.key);
+  if (remote.item.value.size() < needed)
+    miss(members_[position_].reverse ? key_after(remote.item.key) : remote.item.key);
   return !missing_;
 }
 

@@ -28,7 +28,8 @@ class RemoteKeys final : public TxnSource {
   void begin_member(std::size_t position) override;
   boost::system::result<KeyStamps> stamps(std::string_view key) override;
   boost::system::result<std::optional<Item>> item(std::string_view key) override;
-  boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) override;
+  boost::system::result<void> walk(const KeyRange& range, bool reverse,
+                                   const Visitor& visit) override;
   [[nodiscard]] bool keeps_ttls() const override { return true; }
 
   /// Returns the key's remote item, or null for a key of the deciding partition.
@@ -50,11 +51,12 @@ class RemoteKeys final : public TxnSource {
     std::optional<std::string_view> key{};  // unset if the condition or operation uses a range
     std::uint32_t read_bytes = 0;
     bool is_own = false;
+    bool reverse = false;
   };
 
   [[nodiscard]] Items::const_iterator first_from(std::string_view key) const;
-  /// Returns the first key of the range from which items may be missing.
-  [[nodiscard]] std::optional<std::string> unknown_in(const KeyRange& range) const;
+  /// Says how far a walk of the range comes before items may be missing. The result has no items.
+  [[nodiscard]] RemoteRange reach_in(const KeyRange& range, bool reverse) const;
   /// Says whether enough of the value has arrived for the current condition or operation, and no
   /// item is missing. A value that is too short is recorded as missing.
   bool require_value(const RemoteItem& remote);

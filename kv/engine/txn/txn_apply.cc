@@ -66,8 +66,8 @@ EngineResult<std::optional<Item>> AppliedItems::item(std::string_view key) {
   return std::optional<Item>(std::move(*read));
 }
 
-EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visit) {
-  if (std::optional<WalkedRange> last = std::exchange(walked_, {}); last && last->range == range) {
+EngineResult<void> AppliedItems::walk(const KeyRange& range, bool reverse, const Visitor& visit) {
+  if (auto last = std::exchange(walked_, {}); last && last->range == range && !reverse) {
     for (Item& item : last->items)
       if (!visit(std::move(item))) break;
     return {};
@@ -76,8 +76,8 @@ EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visi
   std::size_t bytes = 0;
   Cursor cursor(entry_.database, entry_.group.current_prefix, nullptr, true,
                 Cursor::Begin::kNowhere);
-  cursor.stop_at(range.end);
-  for (cursor.seek(range.start); cursor.valid() && range.contains(cursor.key()); cursor.next()) {
+  for (cursor.seek_range(range, reverse); cursor.valid() && range.contains(cursor.key());
+       cursor.next()) {
     if (!entry_.group.owns(cursor.key())) continue;
     std::optional<Item> found = to_item(cursor.key(), std::string(cursor.value()));
     if (!found) return entry_.database.corrupt();
@@ -86,7 +86,16 @@ EngineResult<void> AppliedItems::walk(const KeyRange& range, const Visitor& visi
     if (bytes <= kWalkedBytesMax) items.push_back(*found);
     if (!visit(std::move(*found))) return cursor.status();
   }
-  if (bytes <= kWalkedBytesMax && cursor.passed()) walked_ = {range, std::move(items)};
+  if (bytes <= kWalkedBytesMax && cursor.passed() && !reverse) walked_ = {range, std::move(items)};
+  return cursor.status();
+}
+
+EngineResult<void> AppliedItems::walk_keys(const KeyRange& range, const KeyVisitor& visit) {
+  Cursor cursor(entry_.database, entry_.group.current_prefix, nullptr, true,
+                Cursor::Begin::kNowhere);
+  cursor.leave_values_in_files();
+  for (cursor.seek_range(range); cursor.valid() && range.contains(cursor.key()); cursor.next())
+    if (entry_.group.owns(cursor.key()) && !visit(cursor.key())) break;
   return cursor.status();
 }
 

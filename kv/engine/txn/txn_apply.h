@@ -33,7 +33,8 @@ class AppliedItems final : public TxnSource {
   EngineResult<MetadataTable::Entry*> look_up(std::string_view key);
   EngineResult<KeyStamps> stamps(std::string_view key) override;
   EngineResult<std::optional<Item>> item(std::string_view key) override;
-  EngineResult<void> walk(const KeyRange& range, const Visitor& visit) override;
+  EngineResult<void> walk(const KeyRange& range, bool reverse, const Visitor& visit) override;
+  EngineResult<void> walk_keys(const KeyRange& range, const KeyVisitor& visit) override;
   [[nodiscard]] bool keeps_ttls() const override;
 
  private:

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <compare>
 #include <map>
+#include <ranges>
 #include <system_error>
 #include <utility>
 
@@ -33,6 +34,12 @@ bool satisfies(std::strong_ordering order, Compare::Relation relation) {
 }
 
 namespace {
+
+/// A claim takes no further job beyond the first of these sizes of the answer. Its first job may go
+/// up to the second, which holds the largest item and leaves room for other results.
+constexpr std::size_t kClaimedBytesMax = 4U << 20;
+constexpr std::size_t kFirstClaimedBytesMax = kAnswerRecordBytesMax - (512U << 10);
+constexpr std::size_t kResultItemBytes = 40;  // besides its key and value
 
 KeyStamps stamps_of(const Item& item) {
   return {item.create_revision, item.mod_revision, item.version};
@@ -64,11 +71,15 @@ class TxnPlanner {
            TxnOpResult& result);
   void add(const TxnOp& op, TxnOpResult& result);
   void list(const TxnOp& op, TxnOpResult& result);
+  /// `own` has the branch's writes in the list's range, in the list's order.
+  void merge_list(const TxnOp& op, auto own, TxnOpResult& result);
   void remove_prefix(const TxnOp& op, TxnOpResult& result);
+  void claim(const TxnOp& op, TxnOpResult& result);
+  [[nodiscard]] bool is_free(std::string_view job, std::string_view claim);
 
   KeyStamps stamps(std::string_view key);
   std::optional<Item> stored_item(std::string_view key);
-  void walk(const KeyRange& range, const TxnSource::Visitor& visit);
+  void walk(const KeyRange& range, const TxnSource::Visitor& visit, bool reverse = false);
   /// count_read() and count_visit() add to the work done, and return false beyond its limits.
   bool count_read(const Item& item);
   bool count_visit();
@@ -203,6 +214,9 @@ TxnOpResult TxnPlanner::carry_out(const TxnOp& op) {
     case TxnOp::Kind::kRemovePrefix:
       remove_prefix(op, result);
       break;
+    case TxnOp::Kind::kClaim:
+      claim(op, result);
+      break;
   }
   return result;
 }
@@ -232,8 +246,7 @@ void TxnPlanner::add(const TxnOp& op, TxnOpResult& result) {
 }
 
 /// Merges the stored items with the writes of the branch so far.
-void TxnPlanner::list(const TxnOp& op, TxnOpResult& result) {
-  const KeyRange range = range_of(op);
+void TxnPlanner::merge_list(const TxnOp& op, auto own, TxnOpResult& result) {
   std::size_t bytes = plan_.answer.record.size();
   const auto take = [&](Item&& item) {
     result.more = result.items.size() == op.limit;
@@ -243,20 +256,66 @@ void TxnPlanner::list(const TxnOp& op, TxnOpResult& result) {
     result.items.push_back(std::move(item));
     return !stopped();
   };
-  auto own = written().lower_bound(range.start);
+  auto next = own.begin();
   const auto take_own_up_to = [&](const std::string* last) {
-    for (; own != written_.end() && range.contains(own->first); ++own) {
-      if (last != nullptr && own->first > *last) break;
-      std::optional<Item> item = item_after(plan_.writes[own->second]);
+    for (; next != own.end(); ++next) {
+      if (last != nullptr && (op.reverse ? *last > next->first : next->first > *last)) break;
+      std::optional<Item> item = item_after(plan_.writes[next->second]);
       if (item && !take(std::move(*item))) return false;
     }
     return true;
   };
-  walk(range, [&](Item&& stored) {
+  const auto take_stored = [&](Item&& stored) {
     if (!take_own_up_to(&stored.key)) return false;
     return written_.contains(stored.key) ? count_visit() : take(std::move(stored));
-  });
+  };
+  walk(range_of(op), take_stored, op.reverse);
   if (!result.more && !stopped()) take_own_up_to(nullptr);
+}
+
+void TxnPlanner::list(const TxnOp& op, TxnOpResult& result) {
+  const KeyRange range = range_of(op);
+  if (range.empty()) return;
+  const auto& all = written();
+  const std::ranges::subrange own(all.lower_bound(range.start),
+                                  range.end.empty() ? all.end() : all.lower_bound(range.end));
+  op.reverse ? merge_list(op, own | std::views::reverse, result) : merge_list(op, own, result);
+}
+
+/// No job may stop the queue, so a claim ends at its limits with what it has, and is never refused.
+void TxnPlanner::claim(const TxnOp& op, TxnOpResult& result) {
+  const KeyRange range = range_of(op);
+  if (range.empty()) return;
+  std::size_t visits = 0, bytes = plan_.answer.record.size();
+  std::string claim = op.under;
+  const auto stop_before = [&result](std::string_view job) {
+    result.next = job;
+    return false;
+  };
+  const auto walked = source_.walk_keys(range, [&](std::string_view job) {
+    if (++visits > kTxnVisitsMax) return stop_before(job);
+    claim.replace(op.under.size(), std::string::npos, job.substr(op.key.size()));
+    if (!is_free(job, claim)) return !stopped();
+    auto found = source_.item(job);
+    if (!found) failure_ = found.error();
+    if (!found || !*found) return !stopped();
+    bytes += job.size() + claim.size() + (*found)->value.size() + kResultItemBytes;
+    if (bytes > (result.items.empty() ? kFirstClaimedBytesMax : kClaimedBytesMax))
+      return stop_before(job);
+    plan_.writes.push_back({.key = plan_.texts.emplace_front(claim),
+                            .after = {revision_, revision_, 1},
+                            .lease = op.lease,
+                            .ttl_ms = ttl_ms_of(op.ttl),
+                            .operation = member_});
+    result.items.push_back(std::move(**found));
+    return result.items.size() < op.limit;
+  });
+  if (!walked) failure_ = walked.error();
+}
+
+bool TxnPlanner::is_free(std::string_view job, std::string_view claim) {
+  return claim.size() <= kCommandKeyBytesMax && stamps(claim).version == 0 && !stopped() &&
+         !written().contains(job) && !written().contains(claim);
 }
 
 void TxnPlanner::remove_prefix(const TxnOp& op, TxnOpResult& result) {
@@ -282,10 +341,10 @@ std::optional<Item> TxnPlanner::stored_item(std::string_view key) {
   return std::move(*found);
 }
 
-void TxnPlanner::walk(const KeyRange& range, const TxnSource::Visitor& visit) {
+void TxnPlanner::walk(const KeyRange& range, const TxnSource::Visitor& visit, bool reverse) {
   if (range.empty()) return;
-  const auto walked =
-      source_.walk(range, [&](Item&& item) { return count_read(item) && visit(std::move(item)); });
+  const auto walked = source_.walk(
+      range, reverse, [&](Item&& item) { return count_read(item) && visit(std::move(item)); });
   if (!walked) failure_ = walked.error();
 }
 

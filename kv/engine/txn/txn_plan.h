@@ -39,6 +39,7 @@ class TxnSource {
  public:
   /// Returns false to end the walk.
   using Visitor = std::function<bool(Item&&)>;
+  using KeyVisitor = std::function<bool(std::string_view)>;
 
   virtual ~TxnSource() = default;
   /// Sets the condition or operation that the next calls are for. Positions count the conditions
@@ -46,8 +47,14 @@ class TxnSource {
   virtual void begin_member(std::size_t /*position*/) {}
   virtual boost::system::result<KeyStamps> stamps(std::string_view key) = 0;
   virtual boost::system::result<std::optional<Item>> item(std::string_view key) = 0;
-  /// Visits the items of the range in the order of their keys.
-  virtual boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) = 0;
+  /// Visits the items of the range in the order of their keys, or in reverse.
+  virtual boost::system::result<void> walk(const KeyRange& range, bool reverse,
+                                           const Visitor& visit) = 0;
+  /// Visits only the keys, in order. Just a claim needs this, which stays in its partition's log.
+  virtual boost::system::result<void> walk_keys(const KeyRange& /*range*/,
+                                                const KeyVisitor& /*visit*/) {
+    return make_error_code(boost::system::errc::not_supported);
+  }
   /// Says whether an item that the transaction puts will show its ttl.
   [[nodiscard]] virtual bool keeps_ttls() const { return false; }
 };
@@ -57,7 +64,7 @@ struct PlannedWrite {
   std::string_view value{};
   KeyStamps after{};  // the version is 0 for a removal
   LeaseId lease = 0;
-  std::uint32_t ttl_ms = 0;
+  std::uint64_t ttl_ms = 0;
   std::size_t operation = 0;  // its index in the branch
   /// Set if the key keeps its current `lease` or `ttl_ms`, so that its expiry does not change.
   bool keeps_lifetime = false;

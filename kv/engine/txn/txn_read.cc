@@ -30,19 +30,21 @@ class ViewedItems final : public TxnSource {
   }
 
   /// Pages start small and double, so a short walk reads little beyond its end.
-  boost::system::result<void> walk(const KeyRange& range, const Visitor& visit) override {
+  boost::system::result<void> walk(const KeyRange& range, bool reverse,
+                                   const Visitor& visit) override {
     EngineView::Range next{.start = range.start,
                            .end = range.end,
                            .limit = kFirstPageItems,
                            .bytes_max = kPageBytes,
                            .whole = true};
+    next.reverse = reverse;
     for (;; next.limit = std::min(2 * next.limit, kPageItemsMax)) {
       const auto page = view_.scan(group_, next);
       if (!page) return page.error();
       for (std::size_t i = 0; i < page->items.size(); ++i)
         if (!visit(page->items[i].item())) return {};
       if (!page->more) return {};
-      next.start = key_after(page->last_key);
+      (reverse ? next.end : next.start) = reverse ? page->last_key : key_after(page->last_key);
     }
   }
 

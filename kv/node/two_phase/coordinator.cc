@@ -134,7 +134,8 @@ Coordinator::Send Coordinator::prepare_at(raft::GroupId group, Prepare prepare) 
   send.command.fence = command_.fence;
   send.command.epoch = command_.epoch;
   // Require the Finish's feature level now, so that it need not wait for it with the keys locked.
-  if (level_of(command_) >= kKeepTtlLevel) send.command.level = kKeepTtlLevel;
+  for (const FeatureLevel level : {kKeepTtlLevel, kLongTtlLevel})
+    if (level_of(command_) >= level) send.command.level = level;
   return send;
 }
 

@@ -26,14 +26,14 @@ PageInProgress::PageInProgress(const Command& command, std::span<const UseHome> 
     : bytes_max_(bytes_max) {
   std::size_t next = 0, bounds_bytes = 0;
   std::optional<TxnPart> part;
-  std::map<std::tuple<bool, std::string, std::string>, std::size_t> positions;  // in `reads_`
+  std::map<std::tuple<bool, bool, std::string, std::string>, std::size_t> positions;  // in `reads_`
   for_each_key_use(command, [&](const KeyUse& use) {
     const std::size_t position = next++;
     if (position == missing.use) part = use.part;
     if (use.part != part || homes[position] == decider || bounds_bytes > kReadBoundsBytesMax)
       return;
     WantedRead read = wanted_read(use);
-    if (position == missing.use) read.range.start = missing.from;
+    if (position == missing.use) (read.reverse ? read.range.end : read.range.start) = missing.from;
     const auto [same, is_new] = positions.emplace(name_of_read(read), reads_.size());
     if (!is_new) return widen_read(reads_[same->second], read);
     bounds_bytes += read.range.start.size() + read.range.end.size();
@@ -70,11 +70,13 @@ Gathered PageInProgress::finish() && {
     const auto found = ranges.find(name_of_read(read));
     if (found == ranges.end()) break;
     RemoteRange& answer = *found->second;
-    RemoteRange range{read.range, std::move(answer.items), std::move(answer.unknown_from)};
+    RemoteRange range{read.range, std::move(answer.items), answer.unknown_from, read.reverse};
+    if (range.reverse) std::ranges::reverse(range.items);
     if (const auto cut = std::ranges::find_if_not(range.items, fits); cut != range.items.end()) {
-      range.unknown_from = cut->item.key;
+      range.stop_before(cut->item.key);
       range.items.erase(cut, range.items.end());
     }
+    if (range.reverse) std::ranges::reverse(range.items);
     if (range.unknown_from) room.take_bound(*range.unknown_from);
     page.ranges.push_back(std::move(range));
   }

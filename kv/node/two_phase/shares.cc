@@ -59,19 +59,27 @@ void merge_by_key(std::vector<RemoteItem>&& more, std::vector<RemoteItem>& all) 
                      [](const auto& a, const auto& b) { return a.item.key < b.item.key; });
 }
 
-ReadName name_of_range(const KeyRange& range) {
-  return {true, range.start, range.end};
+ReadName name_of_range(const RemoteRange& read) {
+  return {true, read.reverse, read.range.start, read.range.end};
 }
 
+/// Keeps what both answers know, and of that at most `limit` items.
 void merge_range(RemoteRange&& more, std::size_t limit, RemoteRange& all) {
   merge_by_key(std::move(more.items), all.items);
-  const auto unknown_from = [&all](const std::string& key) {
-    if (!all.unknown_from || key < *all.unknown_from) all.unknown_from = key;
+  const auto is_shorter = [&](const std::string& a, const std::string& b) {
+    return all.reverse ? a.empty() || (!b.empty() && a > b) : a < b;
   };
-  if (more.unknown_from) unknown_from(*more.unknown_from);
-  if (all.items.size() > limit) unknown_from(all.items[limit].item.key);
-  while (all.unknown_from && !all.items.empty() && all.items.back().item.key >= *all.unknown_from)
-    all.items.pop_back();
+  if (more.unknown_from && (!all.unknown_from || is_shorter(*more.unknown_from, *all.unknown_from)))
+    all.unknown_from = std::move(more.unknown_from);
+  const auto drop_unknown = [&all] {
+    std::erase_if(all.items, [known = all.known()](const RemoteItem& one) {
+      return !known || !known->contains(one.item.key);
+    });
+  };
+  drop_unknown();
+  if (all.items.size() <= limit) return;
+  all.stop_before(all.items[all.reverse ? all.items.size() - limit - 1 : limit].item.key);
+  drop_unknown();
 }
 
 }  // namespace
@@ -132,12 +140,12 @@ void shorten_locks(Prepare& share) {
 }
 
 ReadName name_of_read(const WantedRead& read) {
-  return {read.limit != 0, read.range.start, read.range.end};
+  return {read.limit != 0, read.reverse, read.range.start, read.range.end};
 }
 
 WantedRead wanted_read(const KeyUse& use) {
   return {use.range != nullptr ? *use.range : KeyRange{std::string(use.key), {}}, use.limit,
-          use.read_bytes};
+          use.read_bytes, use.reverse};
 }
 
 void widen_read(WantedRead& read, const WantedRead& other) {
@@ -157,16 +165,17 @@ void merge_gathered(Gathered&& answer, std::span<const WantedRead> asked, Gather
   all.ranges.reserve(all.ranges.size() + answer.ranges.size());
   std::map<ReadName, RemoteRange*> places = ranges_by_name(all);
   for (RemoteRange& more : answer.ranges) {
-    const ReadName name = name_of_range(more.range);
+    const ReadName name = name_of_range(more);
     RemoteRange*& known = places[name];
-    if (known == nullptr) known = &all.ranges.emplace_back(RemoteRange{more.range});
+    if (known == nullptr)
+      known = &all.ranges.emplace_back(RemoteRange{.range = more.range, .reverse = more.reverse});
     merge_range(std::move(more), limits[name], *known);
   }
 }
 
 std::map<ReadName, RemoteRange*> ranges_by_name(Gathered& gathered) {
   std::map<ReadName, RemoteRange*> places;
-  for (RemoteRange& one : gathered.ranges) places.emplace(name_of_range(one.range), &one);
+  for (RemoteRange& one : gathered.ranges) places.emplace(name_of_range(one), &one);
   return places;
 }
 

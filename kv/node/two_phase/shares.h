@@ -38,8 +38,8 @@ using UseHome = std::optional<raft::GroupId>;
 /// Shrinks a Prepare by locking prefixes in place of its long keys. Its reads then only take locks.
 void shorten_locks(Prepare& share);
 
-/// Identifies the key or range that a read asks for: (is a range, start, end).
-using ReadName = std::tuple<bool, std::string_view, std::string_view>;
+/// Identifies the key or range that a read asks for: (is a range, is reversed, start, end).
+using ReadName = std::tuple<bool, bool, std::string_view, std::string_view>;
 [[nodiscard]] ReadName name_of_read(const WantedRead& read);
 [[nodiscard]] WantedRead wanted_read(const KeyUse& use);
 /// Raises the limits of `read` to cover `other`, which asks for the same key or range.

@@ -19,7 +19,8 @@ void note_keys(const Command& command, std::vector<std::string>& keys) {
   for (const Operation& operation : command.operations) keys.push_back(operation.key);
   for (const auto* branch : {&command.txn.otherwise, &command.txn.then})
     for (const TxnOp& op : *branch)
-      if (op.kind != TxnOp::Kind::kGet && op.kind != TxnOp::Kind::kList) keys.push_back(op.key);
+      if (op.kind != TxnOp::Kind::kGet && op.kind != TxnOp::Kind::kList)
+        keys.push_back(is_claim(op) ? op.under : op.key);
 }
 
 void note_entry(const SurvivingLog& part, const wal::LogEntry& entry, LogTail& tail) {

@@ -70,6 +70,12 @@ Profile resharding_profile() {
   return p;
 }
 
+Profile queue_profile(Profile p, const char* name, const char* what) {
+  p.info = {name, what};
+  p.workloads = {WorkloadKind::kQueue};
+  return unhurried(Time(80'000), std::move(p));
+}
+
 Profile library_profile() {
   using enum WorkloadKind;
   Profile p = unhurried(Time(120'000), partitions_profile());
@@ -194,6 +200,10 @@ std::vector<Profile> feature_profiles() {
       partitions_profile(),
       resharding_profile(),
       library_profile(),
+      queue_profile(with_workloads("", "", {}, {kStop, kClog, kWallJump, kPowerCutAtWrite}),
+                    "queue", "workers that claim jobs, and that stall or die"),
+      queue_profile(resharding_profile(), "queue-resharding",
+                    "the same while the number of partitions changes"),
       unhurried(Time(350'000),
                 with_workloads(
                     "features", "all of these at once, while members change",

@@ -48,6 +48,7 @@ enum class WorkloadKind {
   kLibraryTransactions,
   kLibraryHolders,
   kLibraryWatchers,
+  kQueue,
 };
 
 /// What is asked for. Beyond seed and profile all is for shrinking and for the curious.

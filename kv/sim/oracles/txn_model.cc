@@ -95,9 +95,12 @@ class TxnBranch {
         return;
       case TxnOp::Kind::kList:
         result.items = below(op);
+        if (op.reverse) std::ranges::reverse(result.items);
         result.more = result.items.size() > op.limit;
         if (result.more) result.items.resize(op.limit);
         return;
+      case TxnOp::Kind::kClaim:
+        return claim(op, result);
     }
   }
 
@@ -132,6 +135,21 @@ class TxnBranch {
     else if (add_overflows(*number, op.by, result.number))
       effect_.error = Errc::kOutOfRange;
     put(op, std::to_string(result.number), result);
+  }
+
+  /// No simulated queue comes near the limits of visited keys and of bytes.
+  void claim(const TxnOp& op, TxnOpResult& result) {
+    const auto was_written = [this](const std::string& key) {
+      return std::ranges::any_of(effect_.writes, [&](const auto& one) { return one.first == key; });
+    };
+    for (const Item& job : below(op)) {
+      const std::string key = op.under + job.key.substr(op.key.size());
+      if (result.items.size() == op.limit) return;
+      if (items_.contains(key) || was_written(key) || was_written(job.key)) continue;
+      items_[key] = item_after_put(nullptr, key, "", effect_.result.revision, op.lease);
+      effect_.writes.emplace_back(key, items_[key]);
+      result.items.push_back(job);
+    }
   }
 
   void remove(const std::string& key, TxnOpResult& result) {

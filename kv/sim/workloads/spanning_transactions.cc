@@ -301,7 +301,8 @@ class SpanningTransactionWorkload final : public SpanningWorkload {
     const std::string key = pick_key(actor, area());
     const std::uint64_t what = actor.random.between(1, 40);
     if (what <= 10) return TxnOp::get(key);
-    if (what <= 13) return TxnOp::list(area().prefix + "x/", what % 3 + 1);
+    if (what <= 13)
+      return TxnOp::list(area().prefix + "x/", what % 3 + 1, {.reverse = key.size() % 2 == 0});
     if (what <= 15) return TxnOp::remove_prefix(area().prefix + "x/");
     if (what == 16) return TxnOp::add(key, 1);
     if (what == 17)

@@ -30,8 +30,8 @@ std::string check_txn_results(const TxnResult& seen, const TxnResult& expected) 
     const TxnOpResult& a = seen.results[i];
     const TxnOpResult& b = expected.results[i];
     std::string wrong = check_item(a.item, b.item) + check_items(a.items, b.items);
-    if (std::tie(a.kind, a.version, a.created, a.deleted, a.number, a.more) !=
-        std::tie(b.kind, b.version, b.created, b.deleted, b.number, b.more))
+    if (std::tie(a.kind, a.version, a.created, a.deleted, a.number, a.more, a.next) !=
+        std::tie(b.kind, b.version, b.created, b.deleted, b.number, b.more, b.next))
       wrong += "its numbers are not those of the model";
     if (!wrong.empty()) return "operation " + std::to_string(i) + ": " + wrong;
   }
@@ -50,6 +50,8 @@ std::string check_txn_writes(const TxnEffect& effect, const Model& model, raft::
   return std::ranges::equal(effect.writes, changes, same) ? "" : "its entry wrote something else";
 }
 
+}  // namespace
+
 std::string check_txn(const Txn& txn, const KeyArea& area, const Span& span, const TxnResult& seen,
                       const Model& model) {
   const raft::Index index = model.index_of(seen.revision);
@@ -64,6 +66,8 @@ std::string check_txn(const Txn& txn, const KeyArea& area, const Span& span, con
   if (effect.error) return std::string("should have failed with ") + name(*effect.error);
   return check_txn_results(seen, effect.result) + check_txn_writes(effect, model, index);
 }
+
+namespace {
 
 class TransactionWorkload final : public Workload {
  public:
@@ -130,7 +134,8 @@ class TransactionWorkload final : public Workload {
     const std::string key = pick_key(actor, area);
     const std::uint64_t what = random.between(1, 40);
     if (what <= 8) return TxnOp::get(key);
-    if (what <= 14) return TxnOp::list(area.prefix + "x/", what % 3 + 1);
+    if (what <= 14)
+      return TxnOp::list(area.prefix + "x/", what % 3 + 1, {.reverse = what % 2 == 0});
     if (what <= 16) return TxnOp::remove_prefix(area.prefix + "x/");
     if (what == 17) return TxnOp::add(key, 1);
     if (what <= 19) return TxnOp::add(area.prefix + "n", std::numeric_limits<std::int64_t>::max());

@@ -222,6 +222,9 @@ template <class T>
                                      const std::optional<Item>& expected);
 [[nodiscard]] std::string check_items(std::span<const Item> seen, std::span<const Item> expected);
 [[nodiscard]] std::string check_txn_results(const TxnResult& seen, const TxnResult& expected);
+/// Checks the answer and the writes of a transaction whose keys all lie in `area`.
+[[nodiscard]] std::string check_txn(const Txn& txn, const KeyArea& area, const Span& span,
+                                    const TxnResult& seen, const Model& model);
 [[nodiscard]] std::string check_event(const WatchOptions& watch, const kv::Event& event,
                                       const Model::Change& owed);
 
@@ -239,5 +242,6 @@ std::unique_ptr<Workload> make_quota_workload(Scene& scene);
 std::unique_ptr<Workload> make_clock_workload(Scene& scene);
 std::unique_ptr<Workload> make_order_workload(Scene& scene);
 std::unique_ptr<Workload> make_bulk_workload(Scene& scene);
+std::unique_ptr<Workload> make_queue_workload(Scene& scene);
 
 }  // namespace cairn::kv::sim

@@ -31,7 +31,8 @@ Workloads::Workloads(World& world, const Plan& plan, Ledger& ledger) : scene_{wo
                                       make_bulk_workload,
                                       make_library_transaction_workload,
                                       make_library_holder_workload,
-                                      make_library_watcher_workload};
+                                      make_library_watcher_workload,
+                                      make_queue_workload};
   for (NodeId id = 1; id <= plan.nodes; ++id) scene_.nodes.push_back(id);
   for (const WorkloadKind kind : plan.workloads)
     workloads_.push_back(kMakers.at(static_cast<std::size_t>(kind))(scene_));

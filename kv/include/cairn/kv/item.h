@@ -234,7 +234,7 @@ struct WriteOptions {
   /// Attaches the written keys to this lease. A put without `lease` and `ttl` detaches the key from
   /// its lease. A write that puts nothing refuses both options.
   LeaseId lease = 0;
-  /// The written keys expire after this time, from 1 s to 30 days. Not with `lease`.
+  /// The written keys expire after this time, from 1 s to 10 years. Not with `lease`.
   Ttl ttl{};
   std::optional<Fence> fence{};
   /// Return a breakdown of the request's latency in the result's `timing`.
@@ -352,6 +352,7 @@ struct ScanResult {
 struct KeyBounds {
   std::string start{};
   std::string end{};
+  bool reverse = false;  // a list begins with the last of these keys
 };
 
 /// With a limit or a cursor, even an empty one, the call makes one step. Otherwise it makes all.

@@ -96,7 +96,8 @@ class Transaction {
   /// Returns the items with this prefix in key order: all of them, or the first `limit`. The run
   /// commits only if no key was added, changed or removed among them. The lists of one run can have
   /// up to 5,000 items together (kTooLarge). Keys outside of `bounds` are not listed and cause no
-  /// conflict: `t.list("log/", 100, {.end = "log/2025"})`.
+  /// conflict: `t.list("log/", 100, {.end = "log/2025"})`. With `{.reverse = true}` it lists
+  /// backward.
   [[nodiscard]] std::vector<Item> list(StringViewArg prefix,
                                        std::optional<std::uint32_t> limit = {},
                                        const KeyBounds& bounds = {});

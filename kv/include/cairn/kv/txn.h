@@ -86,23 +86,34 @@ struct Compare {
   [[nodiscard]] static Compare revision_is(StringArg key, Revision revision);
 };
 
+/// Which jobs TxnOp::claim() takes, and how long it holds them. It needs `ttl` or `lease`.
+struct ClaimOptions {
+  std::uint32_t limit = 1;  // the most jobs, up to 10,000
+  Ttl ttl{};
+  LeaseId lease = 0;
+  std::string start{};  // as in KeyBounds
+  std::string end{};    // as in KeyBounds
+};
+
 /// One operation. A branch writes each key at most once (kDuplicateKey), and its reads see the
 /// writes before them. A field that its kind does not use must keep its default (kBadRequest).
 struct TxnOp {
-  enum class Kind : std::uint8_t { kPut, kRemove, kGet, kList, kAdd, kRemovePrefix };
+  enum class Kind : std::uint8_t { kPut, kRemove, kGet, kList, kAdd, kRemovePrefix, kClaim };
 
   Kind kind = Kind::kGet;
   std::string key{};             // the key or the prefix
   std::string value{};           // kPut
   std::int64_t by = 0;           // kAdd
-  ListLimit limit{};             // kList
+  ListLimit limit{};             // kList and kClaim
   bool return_previous = false;  // kPut and kRemove
-  LeaseId lease = 0;             // kPut and kAdd, as in WriteOptions
-  Ttl ttl{};                     // kPut and kAdd, as in WriteOptions
-  std::string start{};           // kList, as in KeyBounds
-  std::string end{};             // kList, as in KeyBounds
+  LeaseId lease = 0;             // kPut, kAdd and kClaim, as in WriteOptions
+  Ttl ttl{};                     // kPut, kAdd and kClaim, as in WriteOptions
+  std::string start{};           // kList and kClaim, as in KeyBounds
+  std::string end{};             // kList and kClaim, as in KeyBounds
   /// kPut and kAdd, as in WriteOptions. Only a put needs feature level 11 for it.
   bool keep_ttl = false;
+  bool reverse = false;  // kList, as in KeyBounds
+  std::string under{};   // kClaim: the prefix of the claims
 
   /// Stores the value.
   [[nodiscard]] static TxnOp put(StringArg key, StringArg value);
@@ -132,6 +143,14 @@ struct TxnOp {
   static TxnOp add(StringArg key, Fraction by, Ttl ttl) = delete;
   /// Deletes all keys with this prefix, which must not be empty (kBadRequest).
   [[nodiscard]] static TxnOp remove_prefix(StringArg prefix);
+  /// Returns the first keys below `jobs` that have no claim, and creates their claims. A claim is
+  /// an empty item, whose key is `under` and the rest of the job's key. Its create revision is the
+  /// transaction's revision, which serves as the worker's receipt.
+  ///
+  /// Both prefixes, and all other keys of the transaction, must have the same whole {tag}. Neither
+  /// prefix may begin with the other. It passes over a job if the branch has written the job or its
+  /// claim, and no later operation but another claim may write below `under`.
+  [[nodiscard]] static TxnOp claim(StringArg jobs, StringArg under, ClaimOptions options);
 
   /// Returns this put or add with `keep_ttl`. `TxnOp::add("hits", 1, 60s).keeping_ttl()` counts
   /// within a minute that begins with the first hit.
@@ -146,8 +165,11 @@ struct TxnOpResult {
   std::uint64_t deleted = 0;   // kRemove and kRemovePrefix
   std::int64_t number = 0;     // kAdd: the sum
   std::optional<Item> item{};  // kGet; the previous item of kPut and kRemove if it was asked for
-  std::vector<Item> items{};   // kList
+  std::vector<Item> items{};   // kList; the jobs of kClaim
   bool more = false;           // kList: further keys have the prefix
+  /// kClaim: it has stopped before its limit, after 10,000 keys or 4 MiB. Pass this as `start` to
+  /// go on.
+  std::optional<std::string> next{};
 };
 
 struct TxnResult {

@@ -97,7 +97,9 @@ Result<std::uint64_t> Backups::begin(const net::FoundingRecord& cluster, std::ui
   job->header.hash_id = cluster.hash_id;
   job->header.hash_seed = cluster.hash_seed;
   job->header.wall_ms = wall_ms;
-  job->header.level = kBackupLevel;
+  const auto engine = data_.shared_engine();
+  job->header.level =
+      backup_level_at(std::max(engine ? engine->highest_level() : kNewestLevel, kOldestPeerLevel));
   job->header.id = runtime_.random();
   // A caller may still hold a handle from before the node was opened anew, so it is not counted.
   job->handle = job->header.id;

@@ -14,16 +14,12 @@
 #include "cairn/kv/lease.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/txn_codec.h"
+#include "kv/node/service/admission/claim_checks.h"
 
 namespace cairn::kv {
 namespace {
 
 constexpr std::uint32_t kDefaultListLimit = 100;  // the default of TxnOp::limit
-
-Error at_member(std::string_view part, std::size_t index, Error error) {
-  error.detail = member_name(part, index) + ": " + error.detail;
-  return error;
-}
 
 Error over_limit(Errc code, std::string_view what, std::size_t most, std::string_view unit) {
   return {code,
@@ -33,8 +29,8 @@ Error over_limit(Errc code, std::string_view what, std::size_t most, std::string
 std::optional<Error> check_lifetime(LeaseId lease, std::chrono::milliseconds ttl) {
   if (ttl.count() == 0) return std::nullopt;
   if (lease != 0) return Error(Errc::kBadRequest, "give either lease or ttl, not both");
-  if (ttl >= kTtlMin && ttl <= kTtlMax) return std::nullopt;
-  return Error(Errc::kBadRequest, "ttl must be from 1 second to 30 days");
+  if (ttl >= kTtlMin && ttl <= kLeaseTtlMax) return std::nullopt;
+  return Error(Errc::kBadRequest, "ttl must be from 1 second to 10 years");
 }
 
 /// Refuses an unsigned number that was too large for TxnOp::add() or Compare::value_as_number().
@@ -67,19 +63,23 @@ std::optional<Error> check_operands(const TxnOp& op) {
     if (auto bad = check_fits_int64(static_cast<std::uint64_t>(op.by), op.value)) return bad;
   const bool puts = op.kind == Kind::kPut;
   if (!puts && !op.value.empty()) return Error(Errc::kBadRequest, "only a put takes a value");
-  if (!puts && op.kind != Kind::kAdd && (op.lease != 0 || op.ttl.count() != 0))
-    return Error(Errc::kBadRequest, "only a put or an add takes a lease or a ttl");
+  if (!puts && op.kind != Kind::kAdd && !is_claim(op) && (op.lease != 0 || op.ttl.count() != 0))
+    return Error(Errc::kBadRequest, "only a put, an add or a claim takes a lease or a ttl");
   if (op.return_previous && !puts && op.kind != Kind::kRemove)
     return Error(Errc::kBadRequest, "only a put or a delete returns the previous item");
   if (op.by != 0 && op.kind != Kind::kAdd)
     return Error(Errc::kBadRequest, "only an add takes `by`");
   if (op.keep_ttl && !puts && op.kind != Kind::kAdd)
     return Error(Errc::kBadRequest, "only a put or an add takes `keep_ttl`");
-  if (op.kind != Kind::kList && op.limit != 0 && op.limit != kDefaultListLimit)
-    return Error(Errc::kBadRequest, "only a list takes a limit");
+  if (op.reverse && op.kind != Kind::kList)
+    return Error(Errc::kBadRequest, "only a list takes `reverse`");
+  if (!op.under.empty() && !is_claim(op))
+    return Error(Errc::kBadRequest, "only a claim takes `under`");
+  if (!returns_items(op.kind) && op.limit != 0 && op.limit != kDefaultListLimit)
+    return Error(Errc::kBadRequest, "only a list or a claim takes a limit");
   if (!has_bounds(op)) return std::nullopt;
-  if (op.kind != Kind::kList)
-    return Error(Errc::kBadRequest, "only a list takes a start or an end");
+  if (!returns_items(op.kind))
+    return Error(Errc::kBadRequest, "only a list or a claim takes a start or an end");
   return check_bounds(op.key, op);
 }
 
@@ -100,7 +100,8 @@ std::optional<Error> check_written_once(std::string_view part, std::span<const T
   if (branch.size() < 2) return std::nullopt;
   boost::container::small_vector<WrittenKeys, 8> writes;
   for (std::size_t i = 0; i < branch.size(); ++i)
-    if (!only_reads(branch[i])) writes.push_back({branch[i].key, has_prefix(branch[i]), i});
+    if (!only_reads(branch[i]) && !is_claim(branch[i]))
+      writes.push_back({branch[i].key, has_prefix(branch[i]), i});
   std::sort(writes.begin(), writes.end());
   const auto overlap = std::ranges::adjacent_find(writes, [](const auto& a, const auto& b) {
     return a.prefix ? b.key.starts_with(a.key) : b.key == a.key;
@@ -149,12 +150,13 @@ class MemberChecks {
  private:
   std::optional<Error> operation(const TxnOp& op) {
     using Kind = TxnOp::Kind;
-    if (op.kind > Kind::kRemovePrefix) return Error(Errc::kBadRequest, "the kind is unknown");
+    if (op.kind > Kind::kClaim) return Error(Errc::kBadRequest, "the kind is unknown");
     if (auto bad = check_operands(op)) return bad;
-    if (op.kind == Kind::kList && (op.limit < 1 || op.limit > kTxnVisitsMax))
+    if (returns_items(op.kind) && (op.limit < 1 || op.limit > kTxnVisitsMax))
       return Error(Errc::kBadRequest, "limit must be from 1 to 10000");
     if (auto bad = check_lifetime(op.lease, op.ttl)) return bad;
     if (auto bad = value(op.value)) return bad;
+    if (auto bad = prefix(op.under)) return bad;
     bytes_ += op.start.size() + op.end.size();
     return has_prefix(op) ? prefix(op.key) : key(op.key);
   }
@@ -190,10 +192,18 @@ std::size_t parts_of(std::span<const TxnOp> branch) {
   const auto expires = [](const TxnOp& op) {
     return op.lease != 0 || op.ttl.count() != 0 || op.keep_ttl;
   };
-  return branch.size() + static_cast<std::size_t>(std::ranges::count_if(branch, expires));
+  std::size_t parts = 0;
+  for (const TxnOp& op : branch)
+    parts += (is_claim(op) ? std::uint32_t{op.limit} : 1U) * (expires(op) ? 2U : 1U);
+  return parts;
 }
 
 }  // namespace
+
+Error at_member(std::string_view part, std::size_t index, Error error) {
+  error.detail = member_name(part, index) + ": " + error.detail;
+  return error;
+}
 
 std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits) {
   const std::size_t most = limits.batch_operations_max;
@@ -213,6 +223,8 @@ std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits) {
     if (auto bad = checks.condition(txn.conditions[i])) return at_member("if", i, std::move(*bad));
   if (auto bad = checks.branch("then", txn.then)) return bad;
   if (auto bad = checks.branch("else", txn.otherwise)) return bad;
+  if (has_operation(txn, is_claim))
+    if (auto bad = check_claims(txn)) return bad;
   if (txn.conditions.size() + operations > 1 && checks.bytes() > limits.batch_bytes_max)
     return over_limit(Errc::kTooLarge, "the transaction", limits.batch_bytes_max, "bytes");
   return check_memory(txn.conditions.size() + parts_of(txn.then) + parts_of(txn.otherwise), limits);

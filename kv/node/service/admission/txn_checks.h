@@ -26,6 +26,9 @@ struct TxnMembers {
   std::string_view result;
 };
 
+/// Puts the name of a condition or an operation before the error's text.
+[[nodiscard]] Error at_member(std::string_view part, std::size_t index, Error error);
+
 /// Checks that the transaction can be encoded as a command and writes no key twice.
 [[nodiscard]] std::optional<Error> check_txn(const TxnMembers& txn, const Options& limits);
 /// Returns the bytes of keys and values that the transaction may add to the state.

@@ -81,7 +81,7 @@ void LockService::answer(LockRequest&& request, Callback<LockState>&& done, bool
   const std::uint64_t attempt = runtime_.random();
   call.claim = {.ticket = key.empty() ? attempt : hash128(key).low ^ auth_stamp.principal,
                 .attempt = attempt,
-                .ttl_ms = ttl_ms_of(call.request.ttl),
+                .ttl_ms = static_cast<std::uint32_t>(call.request.ttl.count()),
                 .value = std::move(call.request.value)};
   acquire(id);
 }

@@ -23,7 +23,9 @@ std::size_t direct_answer_bytes(const TxnOpResult& result) {
 }
 
 ScanOptions direct_scan_of(const TxnOp& list) {
-  return {.prefix = list.key, .start = list.start, .end = list.end, .limit = list.limit};
+  ScanOptions scan{.prefix = list.key, .start = list.start, .end = list.end, .limit = list.limit};
+  scan.reverse = list.reverse;
+  return scan;
 }
 
 }  // namespace

@@ -30,7 +30,8 @@ class TwiceReadItems final : public TxnSource {
     return found == items.end() ? std::nullopt : std::optional(found->second);
   }
   /// Is never called: a transaction that reads a range is not read twice.
-  boost::system::result<void> walk(const KeyRange& /*range*/, const Visitor& /*visit*/) override {
+  boost::system::result<void> walk(const KeyRange& /*range*/, bool /*reverse*/,
+                                   const Visitor& /*visit*/) override {
     return make_error_code(boost::system::errc::not_supported);
   }
 

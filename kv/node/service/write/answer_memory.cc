@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/command/codec/limits.h"
+#include "kv/command/codec/txn_codec.h"
 #include "kv/node/replica/rpc/errors.h"
 
 namespace cairn::kv {
@@ -18,7 +19,7 @@ template <class Transaction>
 std::size_t items_of_larger_branch(const Transaction& txn);
 
 std::size_t items_returned_max(const TxnOp& op) {
-  if (op.kind == TxnOp::Kind::kList) return std::uint32_t{op.limit};
+  if (returns_items(op.kind)) return std::uint32_t{op.limit};
   return op.kind == TxnOp::Kind::kGet || op.return_previous ? 1 : 0;
 }
 
