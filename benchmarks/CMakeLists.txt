@@ -15,10 +15,10 @@ cairn_benchmark(ring_bench cairn::kv_placement)
 cairn_benchmark(store_bench cairn::kv)
 cairn_benchmark(usage_bench cairn::kv)
 cairn_benchmark(wal_bench cairn::wal)
-cairn_benchmark(consensus_performance cairn::kv)
 cairn_benchmark(lease_performance cairn::kv)
 cairn_benchmark(lock_performance cairn::kv)
 cairn_benchmark(network_performance cairn::net)
+add_subdirectory(replicated)
 
 # What the load generator is measured against.
 add_executable(constant_server constant_server.cc)

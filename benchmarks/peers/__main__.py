@@ -20,7 +20,7 @@ README, FRONT_PAGE = "benchmarks/README.md", "README.md"
 EPILOG = """environment:
   CAIRN_BIN            a directory with Cairn's programs; then they are not built
   CAIRN_BASELINE       a directory with another build's kvd, for the section baseline
-  CAIRN_PEER_PROGRAMS  where etcd and its client are kept (default build/peer-programs)
+  CAIRN_PEER_PROGRAMS  where the other stores are kept (default build/peer-programs)
   CAIRN_ETCD_SUITE     the Debian suite that etcd is unpacked from (default trixie)
 
 example: tools/bench-peers --only puts,gets --seconds 3"""
@@ -29,8 +29,8 @@ example: tools/bench-peers --only puts,gets --seconds 3"""
 def options():
     parser = argparse.ArgumentParser(
         prog="tools/bench-peers", formatter_class=argparse.RawDescriptionHelpFormatter,
-        description="Cairn beside etcd, Redis and embedded stores on this machine, in turn.\n"
-        f"By default it measures the rows of {README}, in about 30 minutes.", epilog=EPILOG)
+        description="Cairn beside other stores on this machine, in turn.\n"
+        f"By default it measures the rows of {README}, in about 35 minutes.", epilog=EPILOG)
     size = parser.add_mutually_exclusive_group()
     size.add_argument("--quick", action="store_true", help="the main rows, under 10 minutes")
     size.add_argument("--full", action="store_true", help="all rows, several hours")
@@ -47,6 +47,8 @@ def options():
                         help="one round of a second over a hundredth of the keys: does it run?")
     parser.add_argument("--out", default="build/bench-peers", help="where results go")
     parser.add_argument("--list", action="store_true", help="print the sections' names and end")
+    # tools/bench-peers asks which sections would run, so that it provides only what they need.
+    parser.add_argument("--selected", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--readme", action="store_true",
                         help=f"measure nothing: put the results into {README} and {FRONT_PAGE}")
     return parser.parse_args()
@@ -72,6 +74,9 @@ def main():
             return refuse(f"no section is named {name}; see --list")
     if min(asked.rounds, asked.seconds) < 1:
         return refuse("--rounds and --seconds must be at least 1")
+    if asked.selected:
+        print("\n".join(names))
+        return 0
     if asked.trial:
         asked.rounds, asked.seconds = 1, 1
     path, earlier = os.path.join(asked.out, "peers.json"), None

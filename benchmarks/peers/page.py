@@ -9,6 +9,7 @@ from result import Results, Row, rounded
 HEAD = ("| work | Cairn | other side | | ratio | spread (rounds) |",
         "| --- | --: | --: | --- | --: | --- |")
 NOT_MEASURED = "These rows have not been measured.\n"
+USUAL_PEERS = "etcd {etcd}, Redis {redis}, LevelDB {leveldb}, RocksDB {rocksdb}, LMDB {lmdb}"
 
 
 def significant(value: float, digits: int = 3) -> str:
@@ -24,6 +25,10 @@ def figure(value: float, unit: str) -> str:
         size, unit = (1, "µs") if micros < 1e3 else (1e3, "ms") if micros < 1e6 else (1e6, "s")
         value = micros / size
     return significant(value) + ("/s" if unit == "1/s" else f" {unit}")
+
+
+def median_figure(rounds: list[float], unit: str) -> str:
+    return figure(median(rounds), unit) if rounds else "–"
 
 
 def times(ratio: float | None) -> str:
@@ -50,13 +55,14 @@ def span(values):
 
 def conditions(results: Results) -> str:
     sections = results.sections.values()
+    peers = dict.fromkeys(one.peers or USUAL_PEERS.format(**results.environment)
+                          for one in sections)
     return ("`tools/bench-peers` took {minutes:.0f} min on {date}, with `--rounds` {rounds} and "
-            "`--seconds` {seconds}: Cairn {commits}, etcd {etcd}, Redis {redis}, LevelDB "
-            "{leveldb}, RocksDB {rocksdb}, LMDB {lmdb}; "
+            "`--seconds` {seconds}: Cairn {commits}, {peers}; "
             "{cpu}, {cores} cores, {gib:.0f} GiB, Linux {kernel}, {filesystem}. Other "
             "programs took at most {busy:.1%} of the CPU time in a section, and the host withheld "
             "at most {stolen:.0%} (steal time).").format(
-        stolen=max(one.stolen for one in sections),
+        peers=", ".join(peers), stolen=max(one.stolen for one in sections),
         minutes=sum(one.took for one in sections) / 60, busy=max(one.busy for one in sections),
         rounds=span([one.rounds for one in sections]),
         seconds=span([one.seconds for one in sections]),
@@ -72,8 +78,8 @@ def troubles(results):
 def cells(row: Row) -> list[str]:
     ratios = row.ratios()
     spread = f"{times(min(ratios))}–{times(max(ratios))} " if len(ratios) > 1 else ""
-    return [row.work, figure(median(row.ours), row.unit), figure(median(row.theirs), row.unit),
-            row.peer, f"{times(row.ratio)}×", f"{spread}({len(row.ours)})"]
+    return [row.work, median_figure(row.ours, row.unit), median_figure(row.theirs, row.unit),
+            row.peer, f"{times(row.ratio)}×" if row.theirs else "–", f"{spread}({len(row.ours)})"]
 
 
 def markdown(results):
@@ -87,42 +93,56 @@ def published(rows: list[Row]) -> str:
     """Returns a table for users, which has no aims."""
     if not rows:
         return NOT_MEASURED
-    if not rows[0].others:
+    further = list(dict.fromkeys(name for row in rows for name in row.others))
+    if not further:
         return table_of(HEAD, map(cells, rows))
-    stores = [rows[0].peer, *rows[0].others]
+    stores = [rows[0].peer, *further]
     head = (f"| work | Cairn | {' | '.join(stores)} | ratio to {stores[0]} | spread (rounds) |",
             "| --- |" + " --: |" * (len(stores) + 2) + " --- |")
-    return table_of(head, map(cells_by_store, rows))
+    return table_of(head, (cells_by_store(row, further) for row in rows))
 
 
-def cells_by_store(row: Row) -> list[str]:
+def cells_by_store(row: Row, further: list[str]) -> list[str]:
     work, ours, theirs, _, *ratio = cells(row)
-    others = [figure(median(rounds), row.unit) for rounds in row.others.values()]
+    others = [median_figure(row.others.get(name, []), row.unit) for name in further]
     return [work, ours, theirs, *others, *ratio]
 
 
-def headlines(rows: dict[str, Row]) -> str:
-    """Returns the short table of the front page, with the keys as the names of its rows."""
+def headline(title: str, row: Row) -> list[str]:
+    """Returns the cells of a row in the short table of the front page."""
     def rough(rounds: list[float], unit: str) -> str:
         return significant(median(rounds), 2) + ("/s" if unit == "1/s" else f" {unit}")
+    return [title, rough(row.ours, row.unit), f"{rough(row.theirs, row.unit)}, {row.peer}"]
+
+
+def headlines(rows: list[list[str]]) -> str:
     head = ("| work | Cairn | compared with |", "| --- | --: | --- |")
-    return table_of(head, ([title, rough(row.ours, row.unit),
-                            f"{rough(row.theirs, row.unit)}, {row.peer}"]
-                           for title, row in rows.items())) if rows else NOT_MEASURED
+    return table_of(head, rows) if rows else NOT_MEASURED
+
+
+def rows_of(table: str) -> list[list[str]]:
+    """Is the reverse of table_of(), without the head."""
+    return [line[2:-2].split(" | ") for line in table.splitlines()[2:]]
 
 
 def table_of(head: Iterable[str], rows: Iterable[list[str]]) -> str:
     return "\n".join([*head, *(f"| {' | '.join(row)} |" for row in rows)]) + "\n"
 
 
-def replaced(document, text, table):
-    """The document with this text between its two marks."""
+def around(document: str, table: str) -> tuple[str, str, str]:
+    """Returns what stands before, between and after the two marks. These are in the outer parts."""
     begin, end = f"<!-- bench-peers --readme writes {table} -->\n", "<!-- up to here -->\n"
     before, found, rest = document.partition(begin)
-    _, also_found, after = rest.partition(end)
+    between, also_found, after = rest.partition(end)
     if not found or not also_found:
         raise ValueError(f"no place for the table: {begin.strip()} … {end.strip()}")
-    return before + begin + text + end + after
+    return before + begin, between, end + after
+
+
+def replaced(document, text, table):
+    """The document with this text between its two marks."""
+    before, _, after = around(document, table)
+    return before + text + after
 
 
 STYLE = """
@@ -159,7 +179,7 @@ def curve(points, left, top, width, height):
 
 def svg(results):
     """Ratios on a scale of their own a row: the bar is full at the better of ratio and aim."""
-    rows, environment = results.measured(), results.environment
+    rows, environment = [row for row in results.measured() if row.theirs], results.environment
     width, left, bar, line, top = 980, 430, 360, 30, 64
     points = [(row.value_size, median(row.ours)) for row in rows if row.value_size]
     below = top + line * len(rows) + 34

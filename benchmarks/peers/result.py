@@ -16,7 +16,7 @@ class Row:
     section: str
     work: str
     unit: str                     # "1/s", "us", "s", "MiB"
-    peer: str                     # what stands on the other side
+    peer: str                     # what stands on the other side; "": nothing does
     target: float | None = None   # of the ratio ours/theirs
     lower_is_better: bool = False
     ours: list = field(default_factory=list)
@@ -79,6 +79,7 @@ class Conditions:
     complete: bool = False
     stolen: float = 0.0     # the share that a virtual machine's host withheld
     build: str = ""         # the digest of Cairn's programs
+    peers: str = ""         # names and versions, if they are not those of the environment
 
 
 @dataclass

@@ -14,6 +14,7 @@ from etcd_api import etcd_api, latency, lists, protocols
 from failover import failover
 from growth import growth, many_keys, scans
 from networks import networks
+from replicated import replicated, replicated_shapes
 from security import audit_log, handshakes, https, native_tls, peer_tls, rights, stalls
 from sharding import eight_partitions, sharding_follower, sharding_nodes, sharding_partitions
 from size import memory_and_restart, size_and_start
@@ -28,6 +29,7 @@ class Section(NamedTuple):
 
 
 PUBLISHED = {
+    "replicated": Section(replicated, "replicated"),
     "etcd-api": Section(etcd_api, "etcd"),
     "failover": Section(failover, "etcd"),
     "memory-and-restart": Section(memory_and_restart, "etcd"),
@@ -61,6 +63,6 @@ OTHERS: dict[str, Callable[[Bench], None]] = {
     "spanning-txn": spanning_txn, "spanning-etcd": spanning_etcd, "spanning-watch": spanning_watch,
     "spanning-baseline": spanning_baseline, "sharding-partitions": sharding_partitions,
     "sharding-follower": sharding_follower, "sharding-nodes": sharding_nodes, "split": split,
-    "tracing": tracing, "networks": networks}
+    "tracing": tracing, "networks": networks, "replicated-shapes": replicated_shapes}
 FULL = {**PUBLISHED, **{name: Section(run) for name, run in OTHERS.items()}}
 QUICK = ("etcd-api", "failover", "one-node")

@@ -30,6 +30,12 @@ def kvctl(*words: str) -> str:
     return ran.stdout
 
 
+def make_certificates(folder: str, nodes: int) -> None:
+    kvctl("cert", "--dir", folder, "--replace", "ca")
+    kvctl("cert", "--dir", folder, "--replace", "node",
+          *(f"{node}=127.0.0.1" for node in range(1, nodes + 1)))
+
+
 class Guarded(Cairn):
     """A cluster with TLS for clients, for peers, for both or for neither."""
 
@@ -40,9 +46,7 @@ class Guarded(Cairn):
         self.prefixes = ["--tls-"] * clients + ["--peer-tls-"] * peers
         self.credentials: list[str] = []  # flags of kvbench
         if self.prefixes:
-            kvctl("cert", "--dir", self.certs, "--replace", "ca")
-            kvctl("cert", "--dir", self.certs, "--replace", "node",
-                  *(f"{node}=127.0.0.1" for node in range(1, nodes + 1)))
+            make_certificates(self.certs, nodes)
         if clients:
             self.credentials = ["--ca", f"{self.certs}/ca.pem"]
             self.trust = ssl.create_default_context(cafile=f"{self.certs}/ca.pem")

@@ -19,7 +19,7 @@ BIN = os.environ.get("CAIRN_BIN", "build/release/bin")
 def build_digest() -> str:
     """Identifies the measured programs. A commit does not: they may be built from another tree."""
     digest = hashlib.sha256()
-    for program in ("kvd", "embedded_bench"):
+    for program in ("kvd", "embedded_bench", "replicated_cairn"):
         with suppress(FileNotFoundError), open(os.path.join(BIN, program), "rb") as file:
             digest.update(file.read())
     return digest.hexdigest()[:12]

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
@@ -10,6 +11,7 @@ import unittest
 import xml.etree.ElementTree as ElementTree
 from collections import defaultdict
 from contextlib import suppress
+from dataclasses import replace
 from unittest import mock
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -20,6 +22,7 @@ import loads  # noqa: E402
 import machine  # noqa: E402
 import page  # noqa: E402
 import publish  # noqa: E402
+import replicated  # noqa: E402
 import servers  # noqa: E402
 import turns  # noqa: E402
 from bench import Bench  # noqa: E402
@@ -162,6 +165,7 @@ class Rounds(unittest.TestCase):
         found["directory_bytes"] = dict.fromkeys(stores, [1])
         mock.patch("beside_leveldb.measure", return_value=found).start()
         mock.patch("etcd_api.loaded_pair").start()
+        replicated.add_rows(self.bench, defaultdict(list), {})
         mock.patch.object(self.bench, "each_round").start()
         for name in ("etcd-api", "embedded-mixes-500k", "embedded-mixes-5m", "embedded-reads",
                      "embedded-puts", "disk-space"):
@@ -196,6 +200,15 @@ class Pages(unittest.TestCase):
         self.assertEqual(head, "| work | Cairn | etcd | LMDB | ratio to etcd | spread (rounds) |")
         self.assertIn("| 4.00/s | 2.00/s | 8.00/s | 2.00× | (1) |", row)
 
+    def test_a_store_that_lacks_a_row_gets_a_dash(self):
+        rows = [measured(None, [4], [2]), measured(None, [4], [2], others={"floor": [8]}),
+                Row("puts", "Cairn's own", "1/s", "", ours=[5])]
+        self.assertEqual([cells[1:] for cells in page.rows_of(page.published(rows))],
+                         [["4.00/s", "2.00/s", "–", "2.00×", "(1)"],
+                          ["4.00/s", "2.00/s", "8.00/s", "2.00×", "(1)"],
+                          ["5.00/s", "–", "–", "–", "(1)"]])
+        self.assertNotIn("own", page.svg(results(rows)))
+
     def test_a_small_ratio_does_not_read_as_zero(self):
         self.assertIn("| 0.0049× |", page.published([measured(None, [9], [1840])]))
 
@@ -228,7 +241,7 @@ class Pages(unittest.TestCase):
 
 class Publishing(unittest.TestCase):
     def setUp(self):
-        tables = {"conditions", *TABLES}
+        tables = {"conditions", "replicated-conditions", *TABLES}
         self.old = "".join(f"<!-- bench-peers --readme writes {table} -->\n<!-- up to here -->\n"
                            for table in tables)
         self.front = pathlib.Path(TOOL, "../../README.md").read_text()
@@ -236,6 +249,7 @@ class Publishing(unittest.TestCase):
         self.found = Results(MACHINE, {name: Conditions(3, 10, 60, 0.01, True) for name in names},
                              rows=[Row(name, f"row of {name}", "1/s", "etcd", ours=[2] * 3,
                                        theirs=[1] * 3) for name in names])
+        self.found.sections["replicated"].peers = "dqlite 1.2"
 
     def write_page(self, *flags):
         """Returns the tool's exit status, its messages and the page."""
@@ -250,13 +264,14 @@ class Publishing(unittest.TestCase):
             self.front = pathlib.Path(root, "README.md").read_text()
             return ran.returncode, ran.stderr, readme.read_text()
 
-    def test_the_page_gets_the_published_rows_and_their_conditions_once(self):
+    def test_the_page_gets_the_published_rows_and_the_conditions_of_each_part(self):
         self.found.sections["mixes"].busy = 0.9
         status, said, text = self.write_page()
         self.assertEqual(status, 0, said)
         self.assertEqual(text.count("| row of "), len(PUBLISHED))
         self.assertRegex(text, r"writes redis -->[^<]*row of one-node")
-        self.assertEqual(text.count("at most 1.0%"), 1)
+        self.assertEqual(text.count("at most 1.0%"), len(publish.PARTS))
+        self.assertEqual((text.count("etcd 3.5.1"), text.count("dqlite 1.2")), (1, 1))
 
     def test_busy_short_and_missing_sections_are_named_and_leave_the_page_alone(self):
         self.found.sections["failover"].busy = 0.06
@@ -268,8 +283,8 @@ class Publishing(unittest.TestCase):
 
     def test_two_rounds_and_another_version_leave_both_pages_alone(self):
         front = self.front
-        self.found.rows[0].cairn = "older"
-        self.found.rows[1].ours.pop()
+        self.found.rows[1].cairn = "older"
+        self.found.rows[2].ours.pop()
         status, said, text = self.write_page()
         self.assertEqual((status, text, self.front), (2, self.old, front))
         self.assertRegex(said, "etcd-api: .*Cairn older.*\n.*failover.* 2 of the 3 rounds")
@@ -313,9 +328,103 @@ class Publishing(unittest.TestCase):
         publish.with_results(text, self.found, list(PUBLISHED))
         self.assertEqual(text.count("-->\n<!-- up to here"), 0, "run tools/bench-peers --readme")
 
-    def test_a_page_of_some_sections_keeps_no_older_row(self):
+    def test_a_part_of_some_sections_keeps_no_older_row(self):
         self.old = self.write_page()[2]
-        self.assertEqual(self.write_page("--only", "failover")[2].count("| row of "), 1)
+        text = self.write_page("--only", "failover")[2]
+        self.assertCountEqual(re.findall(r"row of (\S+)", text), ["replicated", "failover"])
+
+    def only_replicated(self):
+        """Returns the conditions of a later run that has measured nothing else."""
+        rows = [Row("replicated", replicated.MEAN, "1/s", "X", ours=[30] * 3, theirs=[10] * 3),
+                Row("replicated", "lone gets", "1/s", "X", ours=[5] * 3, theirs=[10] * 3),
+                Row("replicated", "Cairn's own", "1/s", "", ours=[1] * 3)]
+        conditions = Conditions(3, 5, 240, 0.01, True, peers="dqlite 1.3")
+        self.found = Results({**MACHINE, "date": "2026-02-02"}, {"replicated": conditions},
+                             rows=[replace(row, cairn="later") for row in rows])
+        return conditions
+
+    def test_the_replicated_part_is_renewed_alone_and_heads_the_front_page(self):
+        def headlines():
+            return page.rows_of(page.around(self.front, "headlines")[1])
+        self.old = pathlib.Path(TOOL, "../README.md").read_text()
+        kept = [cells for cells in headlines() if not cells[0].startswith("replicated:")]
+        self.only_replicated()
+        status, said, text = self.write_page("--only", "replicated")
+        self.assertEqual(status, 0, said)
+        self.assertEqual(text.partition("\n## Method")[2], self.old.partition("\n## Method")[2])
+        self.assertIn("| lone gets |", page.around(text, "replicated")[1])
+        self.assertRegex(page.around(text, "replicated-conditions")[1],
+                         "4 min on 2026-02-02.*Cairn later, dqlite 1.3;")
+        self.assertEqual(headlines(), [["replicated: mean of 17 workloads", "30/s", "10/s, X"],
+                                       ["replicated: lone gets", "5.0/s", "10/s, X"], *kept])
+
+    def test_the_replicated_part_alone_needs_a_quiet_machine_and_three_rounds(self):
+        self.only_replicated().busy = 0.06
+        self.assertIn("the machine was busy", self.write_page("--only", "replicated")[1])
+        self.only_replicated()
+        self.found.rows[-1].ours.pop()
+        status, said, text = self.write_page("--only", "replicated")
+        self.assertEqual((status, text), (2, self.old))
+        self.assertIn("2 of the 3 rounds", said)
+
+
+class Replicated(unittest.TestCase):
+    """The nodes are scripts. Node 2 leads, and each makes 100 calls in half a second."""
+    NODE = """#!/bin/sh
+        sum=0 failures=$5
+        while read -r command call rest; do
+          case $command in
+            leads) echo $(($1 == 2)) ;;
+            sum) echo $((sum + $6)) ;;
+            run)
+              if [ "$call" = add ] || [ "$call" = update ]; then sum=$((sum + 100)); fi
+              echo 0.5 100 $((failures > 0))
+              failures=$((failures - 1)) ;;
+            *) echo 1 ;;
+          esac
+        done"""
+    PUT, UPDATE = (replicated.Workload(call, "leader", 1) for call in ("put", "update"))
+
+    def setUp(self):
+        self.base = self.enterContext(tempfile.TemporaryDirectory())
+        self.bench = Bench(self.base, 1, 1, results(), lambda _: None, lambda: None)
+        self.enterContext(mock.patch("bench.wait_quiet", return_value=0))
+        self.enterContext(mock.patch("replicated.Embedders.settle"))
+
+    def side(self, name, workloads, failing_runs=0, counted_elsewhere=0, script=NODE):
+        program = pathlib.Path(self.base, name + ".sh")
+        program.write_text(script)
+        program.chmod(0o700)
+        return replicated.Embedders(self.bench, name, str(program), workloads,
+                                    settings=[str(failing_runs), str(counted_elsewhere)])
+
+    def test_rates_add_up_over_the_nodes_and_only_a_side_with_all_rows_has_a_mean(self):
+        ours = self.side("ours", replicated.WORKLOADS, counted_elsewhere=400)
+        floor = self.side("floor", replicated.OF_FLOOR)
+        replicated.measure(self.bench, ours, floor)
+        self.assertEqual(ours.rates["YCSB A at each node, 8 threads"], [600])
+        self.assertAlmostEqual(ours.rates[replicated.MEAN][0], 200 * 3 ** (4 / 17))
+        self.assertEqual(list(floor.rates), [workload.title for workload in replicated.OF_FLOOR])
+        self.assertEqual((ours.processes, self.bench.results.troubles), ({}, []))
+
+    def test_a_turn_with_failed_calls_is_repeated_but_not_for_ever(self):
+        replicated.measure(self.bench, side := self.side("once", [self.PUT], failing_runs=1))
+        self.assertEqual(side.rates, {self.PUT.title: [200]})
+        self.assertIn("1 calls failed", *self.bench.results.troubles)
+        with self.assertRaisesRegex(Failed, "failed 3 times"):
+            replicated.measure(self.bench, self.side("always", [self.PUT], failing_runs=9))
+
+    def test_a_lost_or_doubled_increment_gives_no_figure(self):
+        for name, error in (("loses", -1), ("doubles", 1)):
+            side = self.side(name, [self.UPDATE], counted_elsewhere=error)
+            with self.assertRaisesRegex(Failed, f"hold {100 + error} after 100 increments"):
+                replicated.measure(self.bench, side)
+            self.assertEqual(side.rates, {})
+
+    def test_a_node_that_ends_is_named_with_its_last_words(self):
+        side = self.side("ends", [self.PUT], script="#!/bin/sh\necho no disk >&2")
+        with self.assertRaisesRegex(Failed, "ends node 1 did not answer.*no disk"):
+            replicated.measure(self.bench, side)
 
 
 class Fairness(unittest.TestCase):
