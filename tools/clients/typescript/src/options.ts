@@ -18,6 +18,8 @@ const OPTIONS = {
   "add": [...WRITE, ...LIFETIME, "keepTtl"],
   "txn": WRITE,
   "transact": [...CALL, "attempts"],
+  "Transaction.list": ["start", "end", "limit", "reverse"],
+  "Transaction.add": [...LIFETIME, "keepTtl"],
   "Transaction.put": [...LIFETIME, "keepTtl"],
   "Transaction.delete": [] as string[],
   "watch": ["signal", "key", "after", "cursor", "initial", "prev"],
@@ -37,7 +39,7 @@ const TIME_LIMITED_BY: Partial<Record<keyof typeof OPTIONS, string>> = {
 };
 const WRITING: (keyof typeof OPTIONS)[] = [
   "put", "delete", "deletePrefix", "add", "txn", "transact", "Transaction.put",
-  "Transaction.delete", "lease", "lock",
+  "Transaction.add", "Transaction.delete", "lease", "lock",
 ];
 // How this and other stores name bounds, filters, limits and conditions, as `wordsOf` spells them.
 const NARROWING = [

@@ -8,12 +8,14 @@ import {
 import { checkObject, checkOptions, isArray } from "./options.js";
 import { backoff, sleep } from "./timing.js";
 import type {
-  CallOptions, Condition, Data, Lifetime, Operation, OperationResult, Txn, TxnResult, WriteOptions,
+  CallOptions, Condition, Data, Lifetime, Operation, OperationResult, RangeOptions, Txn, TxnResult,
+  WriteOptions,
 } from "./types.js";
 import {
-  encodeMembers, Item, itemOf, leaseId, optionalItem, pathOf, toBinary, toBytes, toJson, toKey,
-  type WireItem,
+  encodeMembers, fromBinary, type Item, itemOf, keyOf, optionalItem, pathOf, toBinary, toBytes,
+  toJson, toKey, type WireItem,
 } from "./wire.js";
+import { applied, combined, numberOf, operationOf, type Write, writeOf } from "./writes.js";
 
 // The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 const LIST_MAX = 5000;
@@ -27,6 +29,8 @@ interface WireResult {
   created?: boolean;
   deleted?: number;
   prev?: WireItem | null;
+  next?: string;
+  next_base64?: string;
 }
 
 interface WirePage {
@@ -41,6 +45,7 @@ function resultOf(wire: WireResult): OperationResult {
     value: wire.value === undefined ? undefined : BigInt(wire.value),
     version: wire.version === undefined ? undefined : Number(wire.version),
     created: wire.created ?? false, deleted: wire.deleted ?? 0, prev: optionalItem(wire.prev),
+    next: keyOf({ key: wire.next, key_base64: wire.next_base64 }) || undefined,
   };
 }
 
@@ -90,11 +95,17 @@ export async function sendTxn(
   return { succeeded, revision, results: results.map(resultOf) };
 }
 
+/** Takes and returns what toBinary() makes. An empty end is open. */
+function prefixEnd(prefix: string): string {
+  return prefix.replace(/([^\xff]?)\xff*$/,
+    (_, last: string) => last && String.fromCharCode(last.charCodeAt(0) + 1));
+}
+
 /** One run of a transaction function. It reads at one moment, and sees its own writes. */
 export class Transaction {
   readonly #guards = new Map<string, Condition>();
-  readonly #seen = new Map<string, Item | undefined>();
-  readonly #writes = new Map<string, Operation>();
+  readonly #stored = new Map<string, Item | undefined>();
+  readonly #writes = new Map<string, Write>();
   #reading: Promise<unknown> = Promise.resolve();
   #conflicted = false;
   #ended = false;
@@ -128,76 +139,106 @@ export class Transaction {
   }
 
   /** An item that this run has written has no revisions yet. */
-  get(key: Data): Promise<Item | undefined> {
+  async get(key: Data): Promise<Item | undefined> {
+    return (await this.getMany([key]))[0];
+  }
+
+  /** Returns the item or undefined for each key, in one round trip. */
+  getMany(keys: readonly Data[]): Promise<(Item | undefined)[]> {
     return this.#inTurn(async () => {
-      const name = toBinary(key);
-      if (!this.#seen.has(name)) {
-        const item = await this.#get(key);
-        this.#guards.set("key " + name, { key, modRevision: item?.modRevision ?? 0 });
-        if (!this.#seen.has(name)) this.#seen.set(name, item);
+      if (!isArray(keys)) throw new TypeError("keys must be an array, even for one key");
+      const names = keys.map(toBinary);
+      const unknown = [...new Set(names)].filter((name) => !this.#knows(name));
+      const items = await this.#get(unknown.map(fromBinary));
+      for (const [at, name] of unknown.entries()) {
+        const modRevision = items[at]?.modRevision ?? 0;
+        this.#guards.set("key " + name, { key: fromBinary(name), modRevision });
+        this.#stored.set(name, items[at]);
       }
-      return this.#seen.get(name);
+      return names.map((name) => applied(this.#writes.get(name), this.#stored.get(name)));
     });
   }
 
   /** Returns the value as a decimal integer, or 0 if the key does not exist. */
   async number(key: Data): Promise<number> {
-    const text = toBinary((await this.get(key))?.value ?? "0");
-    if (!/^-?\d+$/.test(text)) {
-      const message = `the value of "${toKey(key)}" is not a decimal integer`;
-      throw new BadRequestError(message, { code: "not_a_number" });
-    }
-    if (Number.isSafeInteger(Number(text))) return Number(text);
-    throw new RangeError(`${text} does not fit a number: use get() and BigInt()`);
+    const number = numberOf(await this.get(key));
+    if (Number.isSafeInteger(Number(number))) return Number(number);
+    throw new RangeError(`${String(number)} does not fit a number: use get() and BigInt()`);
   }
 
-  /** Returns the items in key order. The run commits only if none came, changed or went. */
-  list(prefix: Data): Promise<Item[]> {
+  /**
+   * Returns the items in key order. The run commits only if none came, changed or went. Keys
+   * beyond the `limit` cause no conflict.
+   */
+  list(prefix: Data, options: RangeOptions = {}): Promise<Item[]> {
     return this.#inTurn(async () => {
-      const start = toBinary(prefix);
-      const found = await this.#list(prefix);
-      if (found.more) {
-        throw new TooLargeError("the list is too long for a transaction: use a longer prefix");
+      checkOptions("Transaction.list", options);
+      const { start, end, limit = Infinity, reverse } = options;
+      if (limit < 0) throw new RangeError("a limit must not be negative");
+      if (limit === 0) return [];
+      let from = toBinary(start ?? "") || toBinary(prefix);
+      let to = toBinary(end ?? "") || prefixEnd(toBinary(prefix));
+      const isInside = (name: string) => from <= name && (!to || name < to);
+      const own = new Map([...this.#writes].filter(([name]) => isInside(name)));
+      // Each key that this run deletes may hide one of the stored items.
+      const wanted = limit + [...own.values()].filter((w) => !w.value && w.by === undefined).length;
+      // An older server refuses `reverse` even if it is false.
+      const { items, more, revision } = await this.#list(prefix, Math.min(wanted, LIST_MAX),
+        { start, end, reverse: reverse === false ? undefined : reverse });
+      if (more && items.length < wanted) {
+        throw new TooLargeError("the list is too long for a transaction: give a lower limit");
       }
-      const modRevision = { le: found.revision };
-      this.#guards.set("prefix " + start, { prefix, count: found.items.length, modRevision });
-      const items = new Map<string, Item | undefined>(
-        found.items.map((item) => [toBinary(item.key), item]));
-      for (const name of this.#writes.keys()) {
-        if (name.startsWith(start)) items.set(name, this.#seen.get(name));
+      const last = toBinary(items.at(-1)?.key ?? "");
+      if (more) [from, to] = reverse ? [last, to] : [from, last + "\0"];
+      if (isInside(from)) {
+        this.#guards.set(JSON.stringify([from, to]), {
+          start: fromBinary(from), end: fromBinary(to), count: items.length,
+          modRevision: { le: revision },
+        });
       }
-      return [...items.keys()].sort().flatMap((name) => items.get(name) ?? []);
+      const stored = new Map(items.map((item) => [toBinary(item.key), item]));
+      for (const [name, item] of stored) this.#stored.set(name, item);
+      const names = [...new Set([...stored.keys(), ...own.keys()])].filter(isInside).sort();
+      if (reverse) names.reverse();
+      const merged = names.flatMap((name) => applied(own.get(name), stored.get(name)) ?? []);
+      return merged.slice(0, limit);
     });
   }
 
   /** Stores the value when the transaction commits. */
   put(key: Data, value: Data, options: Lifetime = {}): void {
     checkOptions("Transaction.put", options);
-    let { ttl, lease } = options;
-    let keepTtl: boolean | undefined = options.keepTtl === false ? undefined : options.keepTtl;
-    // The key's present lifetime is that of this transaction's earlier write, if there is one.
-    const earlier = this.#writes.get(toBinary(key)) as Lifetime | undefined;
-    if (keepTtl && earlier) {
-      if (earlier.ttl ?? earlier.lease) ({ ttl, lease } = earlier);
-      keepTtl = earlier.keepTtl;
+    this.#write({ ...writeOf(key, options), value: toBytes(value) });
+  }
+
+  /** Adds to a number without reading it, so that its other writers cause no conflict. */
+  add(key: Data, by: number | bigint = 1, options: Lifetime = {}): void {
+    checkOptions("Transaction.add", options);
+    if (typeof by !== "bigint" && !Number.isSafeInteger(by)) {
+      throw new RangeError("add takes an integer, and beyond 2 ** 53 a bigint");
     }
-    const item = new Item(toKey(key), toBytes(value), { ttl, lease: leaseId(lease) });
-    this.#write(key, { put: item.key, value: item.value, ttl, lease, keepTtl }, item);
+    this.#write({ ...writeOf(key, options), by: BigInt(by) });
   }
 
   /** Deletes the key when the transaction commits. */
   delete(key: Data): void;
   delete(key: Data, options?: unknown): void {
     if (options && typeof options === "object") checkOptions("Transaction.delete", options);
-    this.#write(key, { delete: toKey(key) }, undefined);
+    this.#write({ key: toKey(key) });
   }
 
-  #write(key: Data, operation: Operation, item: Item | undefined): void {
+  #write(write: Write): void {
     if (this.#ended) {
       throw new ClosedError("the transaction has ended: write before its function returns");
     }
-    this.#writes.set(toBinary(key), operation);
-    this.#seen.set(toBinary(key), item);
+    const name = toBinary(write.key);
+    const earlier = this.#writes.get(name);
+    this.#writes.set(name, earlier ? combined(earlier, write) : write);
+  }
+
+  #knows(name: string): boolean {
+    const write = this.#writes.get(name);
+    return this.#stored.has(name) || (!!write && write.by === undefined && !write.keepTtl);
   }
 
   /** Reads that overlapped would not check each other. */
@@ -211,29 +252,37 @@ export class Transaction {
     return sendTxn(this.cluster, { when: [...this.#guards.values()], then }, this.options);
   }
 
-  async #get(key: Data): Promise<Item | undefined> {
-    if (!this.pins) return (await this.#read({ get: key })).results[0]?.item;
-    return optionalItem(await this.#readPinned<WireItem>(pathOf("kv", key), {}));
+  async #get(keys: Data[]): Promise<(Item | undefined)[]> {
+    if (keys.length > 0 && !this.pins) {
+      return (await this.#read(keys.map((get) => ({ get })))).results.map(({ item }) => item);
+    }
+    const items = [];
+    for (const key of keys) items.push(await this.#readPinned<WireItem>(pathOf("kv", key), {}));
+    return items.map(optionalItem);
   }
 
-  async #list(prefix: Data): Promise<{ items: Item[]; more: boolean; revision: number }> {
+  async #list(
+    prefix: Data, limit: number, range: Omit<RangeOptions, "limit">,
+  ): Promise<{ items: Item[]; more: boolean; revision: number }> {
     if (!this.pins) {
-      const { results: [found], revision } = await this.#read({ list: prefix, limit: LIST_MAX });
+      const { results: [found], revision } = await this.#read([{ list: prefix, limit, ...range }]);
       return { items: found?.items ?? [], more: found?.more ?? true, revision };
     }
     const items: Item[] = [];
-    for (const query: Query = { prefix: toBytes(prefix), limit: LIST_MAX + 1 }; ;) {
+    for (const query: Query = { prefix: toBytes(prefix), limit: limit + 1, ...range }; ;) {
       const page = await this.#readPinned<WirePage>("/v1/kv", query);
       if (!page || page.filtered) throw this.#conflict();
       items.push(...page.items.map(itemOf));
-      const more = items.length > LIST_MAX;
-      if (page.next === null || more) return { items, more, revision: this.#pinned };
+      const more = items.length > limit;
+      if (page.next === null || more) {
+        return { items: items.slice(0, limit), more, revision: this.#pinned };
+      }
       query.cursor = page.next;
     }
   }
 
-  async #read(operation: Operation): Promise<TxnResult> {
-    const answer = await this.#send([operation]);
+  async #read(operations: Operation[]): Promise<TxnResult> {
+    const answer = await this.#send(operations);
     if (answer.succeeded) return answer;
     throw this.#conflict();
   }
@@ -265,6 +314,6 @@ export class Transaction {
   async #commit(): Promise<boolean> {
     this.#ended = true;
     if (this.#conflicted || this.#writes.size === 0) return !this.#conflicted;
-    return (await this.#send([...this.#writes.values()])).succeeded;
+    return (await this.#send([...this.#writes.values()].map(operationOf))).succeeded;
   }
 }

@@ -49,12 +49,18 @@ export interface ReadOptions extends CallOptions {
   revision?: number;
 }
 
-export interface ListOptions extends ReadOptions {
+export interface Bounds {
   /** Lists from `start` up to but not including `end`. Both begin with the prefix, if any. */
   start?: Data;
   end?: Data;
   limit?: number;
+}
+
+export interface RangeOptions extends Bounds {
   reverse?: boolean;
+}
+
+export interface ListOptions extends ReadOptions, RangeOptions {
   /** Leaves the values empty. */
   keysOnly?: boolean;
   pageSize?: number;
@@ -160,7 +166,8 @@ export type Operation =
   | ({ put: Data; value: Data; prev?: boolean } & Lifetime)
   | { delete: Data; prev?: boolean }
   | { get: Data }
-  | { list: Data; limit?: number }
+  | ({ list: Data } & RangeOptions)
+  | ({ claim: Data; under: Data } & Bounds & Omit<Lifetime, "keepTtl">)
   | ({ add: Data; by: number | bigint } & AddLifetime)
   | { deletePrefix: Data; all?: boolean };
 
@@ -182,6 +189,8 @@ export interface OperationResult {
   created: boolean;
   deleted: number;
   prev: Item | undefined;
+  /** Set if a claim stopped early, after 10,000 keys or 4 MiB. Pass it as `start` to go on. */
+  next?: string;
 }
 
 export interface TxnResult {

@@ -25,7 +25,7 @@ const LONE_SURROGATE = /(\p{Surrogate})/u;
 const ESCAPED_BYTES = 0xdc00;
 const DATA_MEMBERS = new Set([
   "key", "prefix", "start", "end", "value", "put", "delete", "get", "list", "add", "delete_prefix",
-  "near",
+  "claim", "under", "near",
 ]);
 
 function encode(text: string): Uint8Array {
@@ -154,7 +154,7 @@ export function toJson(value: unknown, name = ""): string {
   return `{${members.map((member) => member.join(":")).join()}}`;
 }
 
-export function keyOf(wire: WireItem): string {
+export function keyOf(wire: Pick<WireItem, "key" | "key_base64">): string {
   return wire.key ?? toKey(Uint8Array.fromBase64(wire.key_base64 ?? ""));
 }
 

@@ -278,9 +278,11 @@ class Transaction:
         self._inner = inner
 
     get = _blocking(AsyncTransaction.get)
+    get_many = _blocking(AsyncTransaction.get_many)
     number = _blocking(AsyncTransaction.number)
     list = _blocking(AsyncTransaction.list)
     put = _wrapping(AsyncTransaction.put, lambda _: None)
+    add = _wrapping(AsyncTransaction.add, lambda _: None)
     delete = _wrapping(AsyncTransaction.delete, lambda _: None)
 
 

@@ -5,18 +5,20 @@ pinned revision."""
 import asyncio
 import json
 import re
-from collections.abc import Iterable, Iterator, Mapping
-from typing import TypeVar
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TypeVar, cast
 
 from ._cluster import Cluster, Request, backoff, write_key
 from ._errors import BadRequestError, CairnError, ClosedError, TooLargeError, TxnConflictError
 from ._types import Condition, Data, Duration, Fence, HasLeaseId, Item, Operation, TxnResult
-from ._wire import (Json, encode_members, escape, item_of, lease_id, seconds, to_bytes, to_key,
-                    txn_result_of)
+from ._wire import (Json, encode_members, escape, item_of, lease_id, optional_item, seconds,
+                    to_bytes, to_key, txn_result_of)
 
 # The server visits at most 10,000 keys in a transaction, and a list is guarded by two conditions.
 _LIST_MAX = 5000
 Items = list[Item]
+OptionalItems = list[Item | None]
 M = TypeVar("M", Condition, Operation)
 
 
@@ -53,6 +55,86 @@ async def send_txn(cluster: Cluster, when: Iterable[Condition], then: Iterable[O
         idempotency_key=write_key(idempotency_key) if writes or idempotency_key else None)))
 
 
+def _number_of(item: Item | None) -> int:
+    if item and not re.fullmatch(rb"-?[0-9]+", item.value):
+        raise BadRequestError(f"the value of {item.key!r} is not a decimal integer",
+                              {"code": "not_a_number"})
+    return int(item.value) if item else 0
+
+
+def _sum(a: int, b: int) -> int:
+    if not -2 ** 63 <= a + b < 2 ** 63:
+        raise BadRequestError("the sum of an add does not fit 64 bits", {"code": "out_of_range"})
+    return a + b
+
+
+def _expires(each: "Item | _Write") -> bool:
+    return each.ttl is not None or each.lease is not None
+
+
+@dataclass(frozen=True)
+class _Write:
+    """All that a run does to one key: it puts `value`, adds `by`, or with neither deletes."""
+    key: bytes
+    value: bytes | None = None
+    by: int | None = None
+    ttl: float | None = None
+    lease: int | None = None
+    keep_ttl: bool = False
+
+    def keeps_lifetime(self) -> bool:
+        return self.keep_ttl or (self.by is not None and not _expires(self))
+
+    def applied_to(self, before: Item | None) -> Item | None:
+        value = self.value if self.by is None else b"%d" % _sum(_number_of(before), self.by)
+        life = before if before and _expires(before) and self.keeps_lifetime() else self
+        return None if value is None else Item(to_key(self.key), value, lease=life.lease,
+                                               ttl=life.ttl)
+
+    def after(self, earlier: "_Write") -> "_Write":
+        """Returns one write with the effect of both, since a commit writes each key once."""
+        both = self
+        if self.keeps_lifetime():
+            life = earlier if _expires(earlier) else self
+            keep_ttl = earlier.keep_ttl or (self.keep_ttl and earlier.keeps_lifetime())
+            both = replace(self, ttl=life.ttl, lease=life.lease, keep_ttl=keep_ttl)
+        if self.by is None:
+            return both
+        if earlier.by is not None:
+            return replace(both, by=_sum(earlier.by, self.by))
+        total = _sum(_number_of(earlier.applied_to(None)), self.by)
+        return replace(both, by=None, value=b"%d" % total)
+
+    def operation(self) -> Operation:
+        operation: Operation = {"delete": self.key}
+        if self.by is not None:
+            operation = {"add": self.key, "by": self.by}
+        elif self.value is not None:
+            operation = {"put": self.key, "value": self.value}
+        if self.ttl is not None:
+            operation["ttl"] = self.ttl
+        if self.lease is not None:
+            operation["lease"] = self.lease
+        if self.keep_ttl:
+            operation["keep_ttl"] = True
+        return operation
+
+
+@dataclass(frozen=True)
+class _Range:
+    """An empty `end` is open."""
+    start: bytes
+    end: bytes
+
+    def __contains__(self, key: bytes) -> bool:
+        return self.start <= key and (not self.end or key < self.end)
+
+
+def _prefix_end(prefix: bytes) -> bytes:
+    stem = prefix.rstrip(b"\xff")
+    return stem and stem[:-1] + bytes([stem[-1] + 1])
+
+
 class AsyncTransaction:
     """One run of a transaction function. It reads at one moment, and sees its own writes."""
 
@@ -61,100 +143,129 @@ class AsyncTransaction:
         self._fence = fence
         self._pins = pins
         self._pinned = 0
-        self._guards: dict[tuple[str, bytes], Condition] = {}
-        self._seen: dict[bytes, Item | None] = {}
-        self._writes: dict[bytes, Operation] = {}
+        self._guards: dict[bytes | _Range, Condition] = {}
+        self._stored: dict[bytes, Item | None] = {}
+        self._writes: dict[bytes, _Write] = {}
         self._reading = asyncio.Lock()
         self._conflicted = False
         self._ended = False
 
     async def get(self, key: Data) -> Item | None:
         """Returns the item or None. An item that this run has written has no revisions yet."""
-        name = to_bytes(key)
+        return (await self.get_many([key]))[0]
+
+    async def get_many(self, keys: Iterable[Data]) -> OptionalItems:
+        """Returns the item or None for each key, in one round trip."""
+        if isinstance(keys, (str, bytes)):
+            raise TypeError("keys is a list, even of one key")
+        names = [to_bytes(key) for key in keys]
         async with self._reading:
-            if name not in self._seen:
-                item = await self._get(name)
-                self._guards["key", name] = {"key": name,
-                                             "mod_revision": item.mod_revision if item else 0}
-                self._seen.setdefault(name, item)
-        return self._seen[name]
+            unknown = [name for name in dict.fromkeys(names) if not self._knows(name)]
+            for name, item in zip(unknown, await self._get(unknown)):
+                self._guards[name] = {"key": name, "mod_revision": item.mod_revision if item else 0}
+                self._stored[name] = item
+        return [self._item(name, self._writes) for name in names]
 
     async def number(self, key: Data) -> int:
         """Returns the value as a decimal integer, or 0 if the key does not exist."""
-        item = await self.get(key)
-        if item and not re.fullmatch(rb"-?[0-9]+", item.value):
-            raise BadRequestError(f"the value of {item.key!r} is not a decimal integer",
-                                  {"code": "not_a_number"})
-        return int(item.value) if item else 0
+        return _number_of(await self.get(key))
 
-    async def list(self, prefix: Data) -> Items:
-        """Returns the items in key order. The run commits only if none came, changed or went."""
-        start = to_bytes(prefix)
+    async def list(self, prefix: Data, *, start: Data | None = None, end: Data | None = None,
+                   limit: int | None = None, reverse: bool = False) -> Items:
+        """Returns the items in key order, from `start` up to but not including `end`. The run
+        commits only if none came, changed or went. Keys beyond the `limit` cause no conflict."""
+        if limit is not None and limit < 0:
+            raise ValueError("a limit must not be negative")
+        if limit == 0:
+            return []
+        prefix = to_bytes(prefix)
+        bounds = {name: to_bytes(key) for name, key in (("start", start), ("end", end)) if key}
+        keys = _Range(bounds.get("start", prefix), bounds.get("end", _prefix_end(prefix)))
         async with self._reading:
-            found, more, revision = await self._list(start)
+            own = {name: write for name, write in self._writes.items() if name in keys}
+            # Each key that this run deletes may hide one of the stored items.
+            wanted = (limit or _LIST_MAX) + sum(
+                write.value is None and write.by is None for write in own.values())
+            found, more, revision = await self._list(
+                prefix, {**bounds, "reverse": True} if reverse else bounds, min(wanted, _LIST_MAX))
+            if more and (limit is None or len(found) < wanted):
+                raise TooLargeError("the list is too long for a transaction: give a lower limit")
+            stored = {to_bytes(item.key): item for item in found}
             if more:
-                raise TooLargeError("the list is too long for a transaction: use a longer prefix")
-            self._guards["prefix", start] = {"prefix": start, "count": len(found),
-                                             "mod_revision": {"le": revision}}
-        items: dict[bytes, Item | None] = {to_bytes(item.key): item for item in found}
-        items.update((name, self._seen[name]) for name in self._writes if name.startswith(start))
-        return [item for name in sorted(items) if (item := items[name])]
+                last = to_bytes(found[-1].key)
+                keys = _Range(last, keys.end) if reverse else _Range(keys.start, last + b"\0")
+            if keys.start in keys:
+                self._guards[keys] = {"start": keys.start, "end": keys.end, "count": len(found),
+                                      "mod_revision": {"le": revision}}
+            self._stored.update(stored)
+        names = sorted((name for name in {*stored, *own} if name in keys), reverse=reverse)
+        return [item for name in names if (item := self._item(name, own))][:limit]
 
     def put(self, key: Data, value: Data, *, ttl: Duration | None = None,
             lease: int | HasLeaseId | None = None, keep_ttl: bool = False) -> None:
         """Stores the value when the transaction commits. With `keep_ttl`, a key that has a ttl or
         a lease keeps it."""
-        ttl = None if ttl is None else seconds(ttl)
-        item = Item(to_key(key), to_bytes(value), lease=lease_id(lease), ttl=ttl)
-        operation: Operation = {"put": key, "value": item.value}
-        earlier = self._writes.get(to_bytes(key))
-        if keep_ttl and (earlier is None or earlier.get("keep_ttl")):
-            operation["keep_ttl"] = True
-        if keep_ttl and earlier and ("ttl" in earlier or "lease" in earlier):
-            before = self._seen[to_bytes(key)] or item
-            item, ttl = Item(item.key, item.value, lease=before.lease, ttl=before.ttl), before.ttl
-        if item.lease is not None:
-            operation["lease"] = item.lease
-        if ttl is not None:
-            operation["ttl"] = ttl
-        self._write(to_bytes(key), operation, item)
+        self._write(_Write(to_bytes(key), to_bytes(value), None,
+                           None if ttl is None else seconds(ttl), lease_id(lease), keep_ttl))
+
+    def add(self, key: Data, by: int = 1, *, ttl: Duration | None = None,
+            lease: int | HasLeaseId | None = None, keep_ttl: bool = False) -> None:
+        """Adds to a number without reading it, so that its other writers cause no conflict. The
+        key keeps its ttl or lease, unless it is given another without `keep_ttl`."""
+        if type(by) is not int:
+            raise TypeError(f"by is an int, not {type(by).__name__}")
+        self._write(_Write(to_bytes(key), None, by,
+                           None if ttl is None else seconds(ttl), lease_id(lease), keep_ttl))
 
     def delete(self, key: Data) -> None:
         """Deletes the key when the transaction commits."""
-        self._write(to_bytes(key), {"delete": key}, None)
+        self._write(_Write(to_bytes(key)))
 
-    def _write(self, name: bytes, operation: Operation, item: Item | None) -> None:
+    def _write(self, write: _Write) -> None:
         if self._ended:
             raise ClosedError("the transaction has ended: write before its function returns")
-        self._writes[name], self._seen[name] = operation, item
+        earlier = self._writes.get(write.key)
+        self._writes[write.key] = write.after(earlier) if earlier else write
 
-    async def _get(self, name: bytes) -> Item | None:
-        if not self._pins:
-            return (await self._read({"get": name})).results[0].item
-        answer = await self._read_pinned("/v1/kv/" + escape(name), {})
-        return item_of(answer) if answer else None
+    def _knows(self, name: bytes) -> bool:
+        write = self._writes.get(name)
+        return name in self._stored or bool(write and write.by is None and not write.keep_ttl)
 
-    async def _list(self, prefix: bytes) -> tuple[Items, bool, int]:
-        """Returns the items, whether there are too many, and their revision."""
+    def _item(self, name: bytes, writes: Mapping[bytes, _Write]) -> Item | None:
+        stored = self._stored.get(name)
+        return writes[name].applied_to(stored) if name in writes else stored
+
+    async def _get(self, names: Sequence[bytes]) -> OptionalItems:
+        if names and not self._pins:
+            answer = await self._read({"get": name} for name in names)
+            return [result.item for result in answer.results]
+        return [optional_item(await self._read_pinned("/v1/kv/" + escape(name), {}))
+                for name in names]
+
+    async def _list(self, prefix: bytes, options: Json, limit: int) -> tuple[Items, bool, int]:
+        """Returns the first items, whether there are more, and their revision."""
         if not self._pins:
-            answer = await self._read({"list": prefix, "limit": _LIST_MAX})
-            return list(answer.results[0].items), answer.results[0].more, answer.revision
+            answer = await self._read([cast(Operation, {"list": prefix, "limit": limit} | options)])
+            return answer.results[0].items, answer.results[0].more, answer.revision
         items: Items = []
-        query = {"prefix": prefix, "limit": _LIST_MAX + 1}
+        query = {"prefix": prefix, "limit": limit + 1, **options}
         while True:
             page = await self._read_pinned("/v1/kv", query)
             if page.get("filtered"):
                 raise self._conflict()
             items += map(item_of, page["items"])
-            if page["next"] is None or len(items) > _LIST_MAX:
-                return items, len(items) > _LIST_MAX, self._pinned
+            if page["next"] is None or len(items) > limit:
+                return items[:limit], len(items) > limit, self._pinned
             query["cursor"] = page["next"]
 
-    async def _read(self, operation: Operation) -> TxnResult:
-        answer = await send_txn(self._cluster, self._guards.values(), [operation], [], self._fence)
+    async def _read(self, operations: Iterable[Operation]) -> TxnResult:
+        answer = await self._send(operations)
         if not answer.succeeded:
             raise self._conflict()
         return answer
+
+    async def _send(self, operations: Iterable[Operation]) -> TxnResult:
+        return await send_txn(self._cluster, self._guards.values(), operations, [], self._fence)
 
     async def _read_pinned(self, path: str, query: Json) -> Json:
         """A list of all keys pins its revision for about a minute, also without history. After a
@@ -179,8 +290,7 @@ class AsyncTransaction:
         self._ended = True
         if self._conflicted or not self._writes:
             return not self._conflicted
-        return bool(await send_txn(self._cluster, self._guards.values(), self._writes.values(), [],
-                                   self._fence))
+        return bool(await self._send(write.operation() for write in self._writes.values()))
 
 
 def runs(cluster: Cluster, fence: Fence | None,

@@ -127,17 +127,22 @@ class Condition(TypedDict, total=False):
 
 
 class Operation(TypedDict, total=False):
-    """Has one of the first six members, and the options that it takes in the HTTP API."""
+    """Has one of the first seven members, and the options that it takes in the HTTP API."""
     put: Data
     delete: Data
     get: Data
     list: Data
     add: Data
     delete_prefix: Data
+    claim: Data
+    under: Data
     all: bool
     value: Data
     by: int
     limit: int
+    start: Data
+    end: Data
+    reverse: bool
     lease: int | HasLeaseId
     ttl: Duration
     prev: bool
@@ -156,6 +161,8 @@ class OperationResult:
     created: bool
     deleted: int
     prev: Item | None
+    next: str | None = None
+    """Set if a claim stopped early, after 10,000 keys or 4 MiB. Pass it as `start` to go on."""
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ from ._types import Data, Duration, Fence, Fencing, HasLeaseId, Item, OperationR
 
 Json = dict[str, Any]
 _DATA_MEMBERS = {"key", "prefix", "start", "end", "value", "put", "delete", "get", "list", "add",
-                 "delete_prefix", "near"}
+                 "delete_prefix", "claim", "under", "near"}
 
 
 def to_bytes(data: Data) -> bytes:
@@ -115,7 +115,8 @@ def txn_result_of(answer: Json) -> TxnResult:
             item=optional_item(each.get("item")), items=list(map(item_of, each.get("items", []))),
             more=each.get("more", False), value=_number(each.get("value")),
             version=_number(each.get("version")), created=each.get("created", False),
-            deleted=each.get("deleted", 0), prev=optional_item(each.get("prev")))
+            deleted=each.get("deleted", 0), prev=optional_item(each.get("prev")),
+            next=to_key(bytes_of(each, "next")) or None)
         for each in answer["results"]])
 
 
