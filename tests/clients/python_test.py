@@ -4,6 +4,7 @@ import gc
 import pathlib
 import socket
 import ssl
+import time
 import unittest
 from datetime import timedelta
 from unittest import mock
@@ -13,7 +14,8 @@ from fork_and_exit import Exiting, Forking
 from lifecycle import Cancelling, OneNode, Reusing
 from scenarios import Scenarios
 from stage import Stage
-from support import Cluster, SecureCluster, cairn, certificates, free_ports, url_of, wait_until
+from support import (Cluster, SecureCluster, cairn, certificates, examples, free_ports, url_of,
+                     wait_until)
 
 
 class Blocking(Scenarios, Stage):
@@ -172,6 +174,36 @@ class Idioms(unittest.TestCase):
                 await asyncio.to_thread(await_waiters, 0)
             self.assertEqual(asyncio.all_tasks(), {asyncio.current_task()})
         asyncio.run(story())
+
+
+class TheManualsWorker(unittest.TestCase):
+    def test_ItHeedsPriorityAndDelay_Retries_AndWaitsForADeadWorkersJob(self):
+        cluster = self.enterContext(Cluster(1))
+        client = self.enterContext(cairn.Client(url_of(cluster.nodes[0])))
+        recipe, = examples("docs/patterns.md", "python", cluster)
+        now, handled = int(time.time()), []
+
+        def work_until_death(handle, shortened):
+            names = {}
+            # The timer is too long to help, so only the watch can wake the worker.
+            exec(recipe.replace(shortened, '"ttl": 1').replace("poll(10)", "poll(200)"), names)
+            self.assertRaises(ZeroDivisionError, names["work"], client, handle)
+
+        def handle(job):
+            handled.append(job.text)
+            if job.text == "flaky" and handled.count("flaky") == 1:
+                return False
+            if len(handled) == 4:
+                client.put(f"{{q}}/jobs/{now}/z", "last")
+            return job.text != "last" or 1 / 0
+        for due, name in ((now + 3600, "later"), (now, "flaky"), (2, "urgent"), (1, "orphan")):
+            client.put(f"{{q}}/jobs/{due:010}/{name}", name)
+        work_until_death(lambda job: 1 / 0, '"ttl": 30')
+        work_until_death(handle, '"ttl": 60')
+        self.assertCountEqual(handled, ["urgent", "flaky", "orphan", "flaky", "last"])
+        self.assertLess(handled.index("urgent"), handled.index("flaky"))
+        self.assertEqual([job.text for job in client.list("{q}/jobs/")], ["last", "later"])
+        self.assertLess(time.time() - now, 200)
 
 
 class Lifecycle(Reusing, Cancelling, Forking, Exiting, OneNode):

@@ -32,6 +32,8 @@ def as_test(block: pages.Block) -> str:
         definition, body = text, function[1] + ('(store, "7");' if function[2] else "(store);")
         if function[1] == "forget_before":
             body = "expect_only_older_keys_deleted(forget_before);"
+        elif function[1] == "place_order":
+            body = "expect_newest_orders_first(place_order, newest_orders);"
         elif function[1] == "forget_user":
             body = among_neighbours(body)
     elif not USES_STORE.search(block.text) or OPENS_STORE.search(block.text):

@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 
+#include "cairn/kv/ordered_key.h"
 #include "cairn/kv/sim/cluster.h"
 
 namespace cairn::kv {
@@ -48,6 +49,15 @@ class ManualExample : public testing::TestWithParam<std::uint32_t> {
     forget_before(store, "2025");
     for (const auto& [key, is_kept] : stays)
       EXPECT_EQ(store.get(key).value().has_value(), is_kept) << key;
+  }
+
+  void expect_newest_orders_first(auto place_order, auto newest_orders) {
+    for (int id = 1; id <= 22; ++id) place_order(store, id == 21 ? "anna" : "ann");
+    const auto page = newest_orders(store, "ann");
+    ASSERT_EQ(page.size(), 20U);
+    EXPECT_EQ(page[0].value().key, OrderedKey("orders/").add(22).str());
+    EXPECT_EQ(page[1].value().key, OrderedKey("orders/").add(20).str());
+    EXPECT_TRUE(newest_orders(store, "bob").empty());
   }
 
   static std::string one_less(const std::optional<Item>& /*stock*/) { return "6"; }
