@@ -67,6 +67,18 @@ TEST(TxnLines, Add_TakesATtl) {
   EXPECT_THAT(txn_json("add hits 1 lease 7"), testing::StartsWith("line 1: "));
 }
 
+TEST(TxnLines, ClaimAndList_TakeTheirOptionsInAnyOrder) {
+  EXPECT_EQ(txn_json("claim j/ c/ end j/9 ttl 30 limit 4\nclaim j/ c/ lease 7 start j/1"),
+            R"({"then":[{"claim":"j/","under":"c/","end":"j/9","ttl":30,"limit":4},)"
+            R"({"claim":"j/","under":"c/","lease":"7","start":"j/1"}]})");
+  EXPECT_EQ(txn_json("list p/ 3 reverse\nlist p/ REVERSE end reverse"),
+            R"({"then":[{"list":"p/","limit":3,"reverse":true},)"
+            R"({"list":"p/","reverse":true,"end":"reverse"}]})");
+  for (const char* wrong : {"claim j/", "claim j/ ttl 1", "claim j/ c/ ttl", "claim j/ c/ reverse",
+                            "claim j/ c/ ttl 1 ttl 2", "list p/ x", "list p/ 1 limit 2"})
+    EXPECT_THAT(txn_json(wrong), testing::StartsWith("line 1: ")) << wrong;
+}
+
 TEST(TxnLines, Mistakes_NameTheirLine) {
   for (const char* wrong : {"if a", "if n < 10", "if version(a) > x", "put a", "put a b c",
                             "add n 1.5", "add n 9223372036854775808", "get 'a", "frob a"})

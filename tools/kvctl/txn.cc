@@ -51,8 +51,23 @@ void add_item_row(TextTable& table, const std::string& what, const boost::json::
              printable(json_bytes(item.get_object(), "value").value_or(""), Hidden::kInValues)});
 }
 
+/// Finishing a job requires the receipt and the job's revision, so both are shown.
+void add_claim_rows(TextTable& table, const std::string& jobs, const boost::json::object& result,
+                    const std::string& receipt) {
+  const boost::json::array& items = json_array(result, "items");
+  table.add({"claim", printable(jobs),
+             kv::count_text(items.size(), "job") + (items.empty() ? "" : ", receipt " + receipt)});
+  for (const auto& item : items)
+    if (item.is_object())
+      add_item_row(table, "  revision " + json_text(item.get_object(), "mod_revision"), item);
+  if (const auto next = json_bytes(result, "next"))
+    table.add({"  next", printable(*next), "give it as start to go on"});
+}
+
 void add_result_rows(TextTable& table, const boost::json::object& asked,
-                     const boost::json::object& result) {
+                     const boost::json::object& result, const std::string& revision) {
+  if (const auto jobs = json_bytes(asked, "claim"))
+    return add_claim_rows(table, *jobs, result, revision);
   for (const std::string verb : {"put", "delete", "get", "list", "add", "delete_prefix"}) {
     const std::optional<std::string> key = json_bytes(asked, verb);
     if (!key) continue;
@@ -71,11 +86,12 @@ void add_result_rows(TextTable& table, const boost::json::object& asked,
   }
 }
 
-TextTable result_table(const boost::json::array& asked, const boost::json::array& results) {
+TextTable result_table(const boost::json::array& asked, const boost::json::array& results,
+                       const std::string& revision) {
   TextTable table({"OPERATION", "KEY", "RESULT"});
   for (std::size_t i = 0; i < asked.size() && i < results.size(); ++i)
     if (asked[i].is_object() && results[i].is_object())
-      add_result_rows(table, asked[i].get_object(), results[i].get_object());
+      add_result_rows(table, asked[i].get_object(), results[i].get_object(), revision);
   return table;
 }
 
@@ -107,8 +123,8 @@ int run_txn(const Context& context) {
   const auto answer = json_object(response.body);
   const bool succeeded = json_text(answer, "succeeded") == "true";
   const std::string revision = json_text(answer, "revision");
-  const TextTable table =
-      result_table(json_array(asked, succeeded ? "then" : "else"), json_array(answer, "results"));
+  const TextTable table = result_table(json_array(asked, succeeded ? "then" : "else"),
+                                       json_array(answer, "results"), revision);
   if (int status = show(context, response, revision, table)) return status;
   if (!succeeded) return fail(kRefused, "a condition did not hold at revision " + revision);
   if (context.output == Output::kTable) say("done at revision " + revision);
@@ -123,8 +139,9 @@ Verb txn_verb() {
       "[LINE...] | --file FILE",
       "run a transaction",
       "kvctl txn 'if a == x' 'if version(b) < 5' 'put b 1' 'add n -1' else 'get a'\n"
-      "  kvctl txn 'if c absent' 'put c \"two words\" ttl 10s' 'delete d' 'list p/ 10'\n"
+      "  kvctl txn 'if c absent' 'put c \"two words\" ttl 10s' 'delete d' 'list p/ 10 reverse'\n"
       "  kvctl txn 'if number(stock) >= 10' 'add stock -10' 'add hits 1 ttl 1m keep_ttl'\n"
+      "  kvctl txn 'claim {q}/jobs/ {q}/claims/ limit 4 ttl 30s'   # the revision is the receipt\n"
       "  kvctl txn < transaction.json",
       0,
       SIZE_MAX,

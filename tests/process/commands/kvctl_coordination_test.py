@@ -72,6 +72,18 @@ class OnePartition(Verbs):
         self.assertIn("not_a_number", self.said)
         self.assertNotIn("t/c", self.items("t/"))
 
+    def test_txn_lines_claim_jobs_and_list_backward(self):
+        first, _, _ = (self.put(f"{{q}}/jobs/{i}", f"job {i}", "--ttl", "3650d") for i in (1, 2, 3))
+        self.assertRegex(self.kvctl("txn", "list {q}/jobs/ 2 reverse"),
+                         r"2 keys, and more\n.*job 3\n.*job 2\n")
+        claim = "claim {q}/jobs/ {q}/claims/ ttl 10m"
+        shown = self.kvctl("txn", claim)
+        self.assertRegex(shown, rf"1 job, receipt \d+\n +revision {first} +{{q}}/jobs/1 +job 1\n")
+        receipt = re.search(r"receipt (\d+)", shown)[1]
+        self.kvctl("txn", f"if create_revision({{q}}/claims/1) == {receipt}", "delete {q}/jobs/1")
+        rest = json.loads(self.kvctl("txn", claim + " limit 5 end {q}/jobs/3", "--output", "json"))
+        self.assertEqual([job["value"] for job in rest["results"][0]["items"]], ["job 2"])
+
     def test_txn_lines_add_and_keep_a_ttl(self):
         self.kvctl("txn", "add window/hits 1 ttl 10m keep_ttl")
         self.kvctl("txn", "add window/hits 1 ttl 10h keep_ttl")

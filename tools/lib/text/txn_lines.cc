@@ -24,7 +24,8 @@ constexpr const char* kConditionForms =
     "number(KEY) < NUMBER\" (also version, revision and create_revision, with == != < <= > >=)";
 constexpr const char* kOperationForms =
     "a line is \"if ...\", \"else\", \"put KEY VALUE [ttl TIME | lease ID] [keep_ttl]\", "
-    "\"delete KEY\", \"get KEY\", \"list PREFIX [LIMIT]\", "
+    "\"delete KEY\", \"get KEY\", \"list PREFIX [LIMIT] [start KEY] [end KEY] [reverse]\", "
+    "\"claim JOBS UNDER [limit N] ttl TIME | lease ID [start KEY] [end KEY]\", "
     "\"add KEY NUMBER [ttl TIME] [keep_ttl]\" or "
     "\"delete_prefix PREFIX\" ('' all for all keys); put quotes around words with blanks";
 constexpr std::string_view kWordBlanks = " \t";
@@ -194,6 +195,11 @@ Complaint read_put(Words words, boost::json::object& operation) {
   return {};
 }
 
+boost::json::value ttl_named(const std::string& word) {
+  const auto seconds = parse_number(word);
+  return seconds ? boost::json::value(*seconds) : boost::json::value(word);
+}
+
 Complaint read_add(Words words, boost::json::object& operation) {
   take_keep_ttl(words, operation);
   const bool has_ttl = words.size() == 5 && keyword_of(words[3]) == "ttl";
@@ -201,12 +207,43 @@ Complaint read_add(Words words, boost::json::object& operation) {
   const auto by = signed_number_of(words[2]);
   if (!by) return "add takes a whole number of 64 bits";
   operation["by"] = *by;
-  if (!has_ttl) return {};
-  if (const auto seconds = parse_number(words[4]))
-    operation["ttl"] = *seconds;
-  else
-    operation["ttl"] = words[4];
+  if (has_ttl) operation["ttl"] = ttl_named(words[4]);
   return {};
+}
+
+/// Reads the words from `at` on as options. They come in any order, and each at most once.
+Complaint read_named_options(const Words& words, std::size_t at,
+                             std::vector<std::string_view> allowed,
+                             boost::json::object& operation) {
+  for (; at < words.size(); ++at) {
+    const std::string name = keyword_of(words[at]);
+    if (std::erase(allowed, name) == 0) return kOperationForms;
+    if (name == "reverse") {
+      operation[name] = true;
+    } else if (++at == words.size()) {
+      return name + " lacks its value";
+    } else if (name == "limit") {
+      const auto limit = parse_number(words[at]);
+      if (!limit) return "a limit is a whole number";
+      operation[name] = *limit;
+    } else if (name == "ttl") {
+      operation[name] = ttl_named(words[at]);
+    } else {
+      set_json_bytes(operation, name, words[at]);
+    }
+  }
+  return {};
+}
+
+Complaint read_list(Words words, boost::json::object& operation) {
+  if (words.size() > 2 && parse_number(words[2])) words.insert(words.begin() + 2, "limit");
+  return read_named_options(words, 2, {"limit", "start", "end", "reverse"}, operation);
+}
+
+Complaint read_claim(const Words& words, boost::json::object& operation) {
+  if (words.size() < 3) return kOperationForms;
+  set_json_bytes(operation, "under", words[2]);
+  return read_named_options(words, 3, {"limit", "ttl", "lease", "start", "end"}, operation);
 }
 
 Complaint read_operation(const Words& words, boost::json::object& operation) {
@@ -216,18 +253,14 @@ Complaint read_operation(const Words& words, boost::json::object& operation) {
   set_json_bytes(operation, verb, words[1]);
   if (verb == "put") return read_put(words, operation);
   if (verb == "add") return read_add(words, operation);
-  if (verb == "list" && words.size() == 3) {
-    const auto limit = parse_number(words[2]);
-    if (!limit) return "the limit of a list is a whole number";
-    operation["limit"] = *limit;
-    return {};
-  }
+  if (verb == "list") return read_list(words, operation);
+  if (verb == "claim") return read_claim(words, operation);
   if (verb == "delete_prefix" && words.size() == 3 && words[1].empty() &&
       keyword_of(words[2]) == "all") {
     operation["all"] = true;
     return {};
   }
-  const bool known = verb == "get" || verb == "delete" || verb == "list" || verb == "delete_prefix";
+  const bool known = verb == "get" || verb == "delete" || verb == "delete_prefix";
   return known && words.size() == 2 ? "" : kOperationForms;
 }
 
