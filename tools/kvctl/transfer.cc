@@ -225,7 +225,7 @@ std::optional<std::string> read_lease_flag(const Settings& settings,
     options.leased_ttl_ms = static_cast<std::uint64_t>(ttl->count());
   if (options.leased_ttl_ms < transfer::kTtlMillisecondsMin ||
       options.leased_ttl_ms > transfer::kTtlMillisecondsMax)
-    return "--leased is skip, permanent, or a ttl from 1s to 30d";
+    return "--leased is skip, permanent, or a ttl from 1s to 10 years";
   return std::nullopt;
 }
 

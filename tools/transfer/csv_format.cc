@@ -199,7 +199,7 @@ std::uint64_t ttl_of(const CsvRow& row, std::size_t column) {
   const std::string cell(column < row.cells.size() ? without_blanks(row.cells[column]) : "");
   if (cell.empty()) return 0;
   const std::optional<std::uint64_t> milliseconds = parse_ttl(cell);
-  if (!milliseconds || *milliseconds > kTtlMillisecondsMax) throw BadInput(row.line, kTtlOfKey);
+  if (!milliseconds) throw BadInput(row.line, kTtlOfKey);
   if (cell.size() > 4 && cell[cell.size() - 4] == '.' && parse_number(cell.substr(cell.size() - 3)))
     throw BadInput(row.line, "the point in its ttl may separate thousands; write whole seconds");
   return *milliseconds;

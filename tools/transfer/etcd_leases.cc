@@ -105,7 +105,7 @@ std::uint64_t LeaseCopies::grant(const Name& name, const std::string& near) {
   const auto original = source_.ask<wire::LeaseTimeToLiveResponse>(
       wire::Method::kLeaseTimeToLive,
       wire::LeaseTimeToLiveRequest{.id = static_cast<std::int64_t>(name.first)});
-  if (original.granted_ttl > static_cast<std::int64_t>(kLeaseMillisecondsMax / 1000))
+  if (original.granted_ttl > static_cast<std::int64_t>(kTtlMillisecondsMax / 1000))
     throw Failure("the source's lease " + std::to_string(original.id) +
                   " lasts longer than 10 years, the most that Cairn allows. Move its keys to a "
                   "shorter lease, or give --leased");

@@ -67,8 +67,6 @@ class RecordMembers {
   [[nodiscard]] bool has_value() const { return has_value_; }
   void give_to(const RecordSink& sink) {
     if (!has_key_) throw BadInput(record.line, "the field \"key\" is missing");
-    if (record.lease == 0 && record.ttl_ms > kTtlMillisecondsMax)
-      throw BadInput(record.line, kTtlOfKey);
     sink(std::move(record));
   }
 

@@ -196,10 +196,6 @@ class Planner {
     if (record.lease != 0 && source_.options().leased == LeasedKeys::kSkip) {
       change.action = Action::kSkip;
     } else {
-      if (!moves_leases() && record.ttl_ms > kTtlMillisecondsMax)
-        throw BadInput(place_of(record) +
-                       ": its lease had more time left than the 30 days of a key's ttl. Give "
-                       "--leased skip, --leased permanent, or a ttl as in --leased 30d");
       const std::int64_t growth = static_cast<std::int64_t>(record.bytes()) -
                                   static_cast<std::int64_t>(exists ? now->bytes() : 0);
       quotas_.add(record.key, exists ? 0 : 1, growth);

@@ -18,7 +18,7 @@ std::optional<std::uint64_t> parse_ttl(const std::string& text) {
   if (end != text.c_str() + text.size())
     milliseconds =
         static_cast<double>(parse_duration(text).value_or(std::chrono::seconds()).count());
-  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kLeaseMillisecondsMax)))
+  if (!(milliseconds > 0 && milliseconds <= static_cast<double>(kTtlMillisecondsMax)))
     return std::nullopt;
   return static_cast<std::uint64_t>(std::max(std::llround(milliseconds), 1LL));
 }

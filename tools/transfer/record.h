@@ -14,8 +14,7 @@ namespace cairn::tools::transfer {
 inline constexpr std::size_t kKeyBytesMax = 4096;
 inline constexpr std::size_t kValueBytesMax = 8u << 20;
 inline constexpr std::uint64_t kTtlMillisecondsMin = 1000;
-inline constexpr std::uint64_t kTtlMillisecondsMax = 30ull * 24 * 3600 * 1000;
-inline constexpr std::uint64_t kLeaseMillisecondsMax = 3653ull * 24 * 3600 * 1000;
+inline constexpr std::uint64_t kTtlMillisecondsMax = 3653ull * 24 * 3600 * 1000;
 
 struct Record {
   std::string key;
@@ -29,10 +28,10 @@ struct Record {
 
 using RecordSink = std::function<void(Record&&)>;
 
-/// Reads seconds, or a duration such as "10m", into milliseconds. It takes what a lease can have.
+/// Reads seconds, or a duration such as "10m", into milliseconds.
 [[nodiscard]] std::optional<std::uint64_t> parse_ttl(const std::string& text);
 inline constexpr const char* kTtlOfKey =
-    "\"ttl\" must be seconds above 0 and up to 30 days; a permanent key has none";
+    "\"ttl\" must be seconds above 0 and up to 10 years; a permanent key has none";
 
 /// Returns the line and the key, for a message. No message shows a value.
 [[nodiscard]] std::string place_of(const Record& record);

@@ -111,7 +111,7 @@ void write_in_halves(Session& session, std::span<const Change> changes, const Si
 
 /// The changes that a node's limits or the user's rights are most likely to refuse.
 struct Extremes {
-  std::optional<Change> first, last, longest_key, longest_value, with_ttl, kept_ttl, kept_lease;
+  std::optional<Change> first, last, longest_key, longest_value, longest_ttl, kept_ttl, kept_lease;
 
   explicit Extremes(const Plan& plan) {
     plan.for_each([this](Change&& change) {
@@ -121,7 +121,7 @@ struct Extremes {
       if (!longest_key || record.key.size() > longest_key->record.key.size()) longest_key = change;
       if (!longest_value || record.value.size() > longest_value->record.value.size())
         longest_value = change;
-      if (!with_ttl && record.ttl_ms != 0) with_ttl = change;
+      if (record.ttl_ms > (longest_ttl ? longest_ttl->record.ttl_ms : 0)) longest_ttl = change;
       if (change.keeps_lifetime) (record.lease == 0 ? kept_ttl : kept_lease) = change;
       last = std::move(change);
     });
@@ -129,7 +129,7 @@ struct Extremes {
 
   void try_without_writing(Session& session) const {
     for (const auto* change :
-         {&longest_value, &longest_key, &first, &last, &with_ttl, &kept_ttl, &kept_lease})
+         {&longest_value, &longest_key, &first, &last, &longest_ttl, &kept_ttl, &kept_lease})
       if (*change) send_transaction(session, {&**change, 1}, "else");
   }
 };

@@ -293,7 +293,7 @@ class Tables(Reading):
         self.load("key,value,TTL\na,1,3600\nb,2,10m\nc,3,\n", "--prefix", "ttl/")
         self.assertEqual([round(item.get("ttl", 0) / 600) for item in self.items("ttl/").values()],
                          [6, 1, 0])
-        for ttl in ("soon", "-1", "31d", "3.600"):
+        for ttl in ("soon", "-1", "3654d", "3.600"):
             self.refused(f"key,value,ttl\na,1,{ttl}\n", saying="line 2: ")
 
     def test_columns_can_be_chosen(self):

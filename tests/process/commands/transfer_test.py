@@ -266,14 +266,14 @@ class OnePartition(Transfer):
             self.assertTrue(400 < after[key] <= before[key], after)
         self.assertEqual(self.texts("kept/")["changed"], "2")
 
-    def test_a_long_lease_does_not_become_a_shorter_ttl_unasked(self):
+    def test_a_long_lease_becomes_as_long_a_ttl(self):
         lease = self.kvctl("lease", "grant", "90d", "--output", "raw").strip()
         self.put("long/k", b"v", f"?lease={lease}")
         export = self.kvctl("export", "long/")
         self.assertEqual(self.load(export)["unchanged"], 1)
-        self.refused(export, "--prefix", "copy/", saying="--leased 30d")
-        self.assertEqual(self.load(export, "--prefix", "copy/", "--leased", "30d")["created"], 1)
-        self.refused('{"key":"k","value":"v","ttl":"31d"}', "--format", "jsonl", saying="30 days")
+        self.assertEqual(self.load(export, "--prefix", "copy/")["created"], 1)
+        self.assertEqual([round(k["ttl"] / 86400) for k in self.items("copy/").values()], [90])
+        self.refused('{"key":"k","value":"","ttl":"3654d"}', "--format", "jsonl", saying="10 years")
 
     def test_the_past_can_be_exported(self):
         wait_until(lambda: self.kvctl("history", "--output", "raw") == "10m\n", 20, "history")
