@@ -22,6 +22,8 @@ using asio::use_awaitable;
 using namespace cairn::kv;
 using namespace std::chrono_literals;
 
+const std::string kJobs = "{queue}/jobs/", kClaims = "{queue}/claims/";
+
 /// Values are bytes, so a struct needs an encoding. JSON or Protocol Buffers would do as well.
 struct Job {
   std::string customer;
@@ -43,56 +45,39 @@ struct Job {
 asio::awaitable<void> submit(KeyValue& kv, const Job& job) {
   const auto append = [&job](Transaction& t) -> Result<void> {
     const std::int64_t number = t.number("submitted") + 1;
-    t.put("submitted", number).put(OrderedKey("queue/job/").add(number), job.encode());
+    t.put("submitted", number).put(OrderedKey(kJobs).add(number), job.encode());
     return {};
   };
   (co_await async_try_transact(kv, append, use_awaitable)).value();
 }
 
-/// Claims the oldest free job, if there is one, and returns its key.
-Result<std::optional<std::string>> claim_job(Transaction& t, LeaseId lease) {
-  for (KeyBounds rest;;) {
-    const std::vector<Item> jobs = t.list("queue/job/", 1, rest);
-    if (jobs.empty()) return std::nullopt;
-    const std::string& key = jobs.front().key;
-    if (!t.get("queue/claim/" + key)) {
-      t.put("queue/claim/" + key, "", {.lease = lease});
-      return key;
-    }
-    rest.start = key + '\0';
-  }
-}
-
-asio::awaitable<void> do_job(KeyValue& kv, LeaseId lease, const std::string& key) {
-  const ReadResult read = (co_await async_get(kv, key, {.timeout = 10s}, use_awaitable)).value();
-  if (!read.item) co_return;
-  const Job job = Job::decode(read.item->value);
-
+asio::awaitable<void> do_job(KeyValue& kv, const Item& item, Revision receipt) {
+  const Job job = Job::decode(item.value);
   asio::steady_timer slow_work(co_await asio::this_coro::executor, 20ms);
   co_await slow_work.async_wait(use_awaitable);
 
-  const auto book = [&](Transaction& t) -> Result<std::optional<std::int64_t>> {
-    const auto claim = t.get("queue/claim/" + key);
-    if (!claim || claim->lease != lease) return std::nullopt;  // The job is no longer ours.
-    const std::int64_t total = t.number("billed/" + job.customer) + job.cents;
-    t.put("billed/" + job.customer, total).remove(key).remove(claim->key);
-    return total;
-  };
-  const auto owed = (co_await async_try_transact(kv, book, use_awaitable)).value();
-  if (owed) std::cout << job.customer << " owes " << *owed << std::endl;
+  const std::string claim = kClaims + item.key.substr(kJobs.size());
+  const Compare is_ours{.key = claim, .field = Compare::Field::kCreateRevision, .number = receipt};
+  const Txn book{.conditions = {is_ours, Compare::revision_is(item.key, item.mod_revision)},
+                 .then = {TxnOp::add("billed/" + job.customer, job.cents), TxnOp::remove(item.key),
+                          TxnOp::remove(claim)}};
+  const TxnResult booked = (co_await async_txn(kv, book, use_awaitable)).value();
+  if (booked.succeeded)
+    std::cout << job.customer << " owes " << booked.results[0].number << std::endl;
 }
 
 /// Does one job after another. After a stop it finishes the job that it has begun.
 asio::awaitable<void> work(KeyValue& kv, LeaseId lease, const std::stop_token& stop) {
-  const auto claim = [lease](Transaction& t) { return claim_job(t, lease); };
+  const Txn claim{.then = {TxnOp::claim(kJobs, kClaims, {.lease = lease})}};
   while (!stop.stop_requested()) {
-    // The watch begins before the look at the queue, so that no change falls between the two.
-    Watch changes = (co_await async_watch(kv, {.prefix = "queue/"}, use_awaitable)).value();
-    const auto claimed = (co_await async_try_transact(kv, claim, use_awaitable)).value();
-    if (claimed) {
-      co_await do_job(kv, lease, *claimed);
+    const TxnResult claimed = (co_await async_txn(kv, claim, use_awaitable)).value();
+    if (const auto& jobs = claimed.results[0].items; !jobs.empty()) {
+      co_await do_job(kv, jobs[0], claimed.revision);
       continue;
     }
+    // The watch begins at the claim's revision, so that no change falls between the two.
+    const WatchOptions queue{.prefix = "{queue}/", .after = claimed.revision};
+    Watch changes = (co_await async_watch(kv, queue, use_awaitable)).value();
     const auto changed = co_await async_next(changes, {.stop = stop}, use_awaitable);
     if (!changed && changed.error() != Errc::kCancelled) throw Exception(changed.error());
   }
@@ -122,7 +107,7 @@ int main(int argc, char** argv) try {
                    if (failure) std::rethrow_exception(failure);
                  });
   context.run();
-  const auto left = store.scan({.prefix = "queue/job/", .count_only = true}).value().count;
+  const auto left = store.scan({.prefix = kJobs, .count_only = true}).value().count;
   std::cout << "stopped with " << left << " jobs left\n";
 } catch (const std::exception& error) {
   std::cerr << error.what() << '\n';
