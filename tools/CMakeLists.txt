@@ -86,6 +86,7 @@ cairn_library(bench_load
   bench/options/help.cc
   bench/drivers/http_driver.cc
   bench/drivers/http_loop.cc
+  bench/measure/job_audit.cc
   bench/workloads/keys.cc
   bench/drivers/lane.cc
   bench/workloads/list_history.cc

@@ -182,7 +182,7 @@ def the_past(node, size):
 
 
 def running_queue(node, size):
-    operations = size // 5  # Each is three requests.
+    operations = size // 5  # Each is two requests.
     before = scan_work(node)
     bench(node, "queue", min(1000, operations), operations)
     return {"work of a step of a running queue": (scan_work(node) - before) / operations}

@@ -30,7 +30,8 @@ cairn_test(kvd_options_test
   SOURCES kvd_log_test.cc kvd_options_test.cc ${control_groups})
 
 # The programs against a door made of Python, which can fail in every way that is asked of it.
-foreach(test kvctl kvctl_status kvbench kvbench_capacity kvbench_inputs kvbench_truth kvbench_txn)
+foreach(test kvctl kvctl_status kvbench kvbench_capacity kvbench_inputs kvbench_queue
+             kvbench_truth kvbench_txn)
   string(REGEX REPLACE "_.*" "" program ${test})
   cairn_python_test(${test}_test ${test}_test.py $<TARGET_FILE:${program}>)
 endforeach()

@@ -5,6 +5,7 @@
 #include <set>
 #include <vector>
 
+#include "tools/bench/measure/marks.h"
 #include "tools/bench/workloads/values.h"
 
 namespace cairn::tools::bench {
@@ -165,6 +166,20 @@ TEST(Lane, Duration_LateAnswer_CountsInNeitherRunNorRateNorGap) {
   EXPECT_DOUBLE_EQ(lane.tally().per_second(), 1);
   EXPECT_EQ(lane.tally().longest_write_gap().length, milliseconds(600));
   EXPECT_EQ(lane.tally().latency.max(), 6'000'000'000u);
+}
+
+TEST(Lane, Failures_BelongOnlyToTheFaultThatTheyHaveMet) {
+  Marks marks;
+  const Work work{.marks = &marks};
+  Lane lane(work, of_operations(4), 0, 1, kStart, nullptr);
+  const auto before = lane.take(kStart), across = lane.take(kStart);
+  lane.ended(*before, no_leader(), kStart);
+  marks.begin_fault("cut@1s");
+  marks.end_fault(kStart + seconds(4));
+  lane.ended(*lane.take(kStart + seconds(5)), no_leader(), kStart + seconds(5));
+  lane.ended(*lane.take(kStart + seconds(7)), no_leader(), kStart + seconds(7));
+  lane.ended(*across, no_leader(), kStart + seconds(10));
+  EXPECT_EQ(lane.tally().causes_text(), "4 no_leader; 2 during the fault cut@1s");
 }
 
 TEST(Lane, OpenLoop_FarTooFast_GivesUpAndTellsTheRest) {

@@ -3,6 +3,7 @@
 #include <sys/random.h>
 
 #include <algorithm>
+#include <format>
 
 #include "kv/command/util/count_text.h"
 #include "tools/bench/drivers/call_driver.h"
@@ -76,6 +77,7 @@ std::string endpoints_of(const Options& options) {
 
 Session::Session(Options options) : options_(std::move(options)) {
   options_.work.interrupted = &interrupted_;
+  options_.work.marks = &marks_;
   if (options_.nodes > 0) {
     const bool cuts = std::any_of(options_.chaos.begin(), options_.chaos.end(),
                                   [](const auto& s) { return s.what == ChaosStep::What::kCut; });
@@ -99,7 +101,9 @@ std::optional<Trouble> Session::open() {
   }
   for (Endpoint& endpoint : options_.endpoints) add_headers(options_.headers, endpoint);
   if (!options_.embedded.empty()) options_.data_dir = options_.embedded;
-  if (options_.stamps()) {
+  if (is_queue()) {
+    open_queue();
+  } else if (options_.stamps()) {
     audit_ = std::make_unique<Audit>(options_.check, options_.verify, nonce());
   }
   if (options_.work.mix->share(Kind::kTxn) > 0) {
@@ -115,6 +119,15 @@ std::optional<Trouble> Session::open() {
   }
   describe();
   return std::nullopt;
+}
+
+void Session::open_queue() {
+  Work& work = options_.work;
+  work.prefix += std::format("{{q}}{:08x}/", static_cast<std::uint32_t>(nonce()));
+  work.claims = work.prefix + "claims/";
+  work.prefix += "jobs/";
+  if (options_.verify) jobs_ = std::make_unique<JobAudit>(work);
+  work.jobs = jobs_.get();
 }
 
 std::unique_ptr<Driver> Session::make_driver() {
@@ -243,6 +256,7 @@ std::optional<Trouble> Session::run_once(const Phase& phase, const std::string& 
   next_insert_ = std::max(next_insert_, result.tally.next_insert);
   run.offered = phase.rate;
   run.tally = std::move(result.tally);
+  if (is_queue()) run.tally.jobs_by_endpoint.resize(options_.endpoints.size());
   if (interrupted_ || !result.lost.empty())
     count_unsent_until(interrupted_ ? interrupted_at_.load() : end, run);
   include_last_interval(run);

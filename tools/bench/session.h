@@ -65,6 +65,8 @@ class Session {
   [[nodiscard]] ClientUse known_use(const Tally& tally) const;
   [[nodiscard]] std::optional<Trouble> verify();
   [[nodiscard]] std::optional<Trouble> check_serializable();
+  /// Gives the run a queue of its own, since jobs that an earlier one has left would mix with its.
+  void open_queue();
   void describe();
   /// Returns the lowest number of a key that the run may write.
   [[nodiscard]] std::uint64_t first_written() const;
@@ -75,6 +77,7 @@ class Session {
   [[nodiscard]] std::string remove_keys(std::uint64_t first, std::uint64_t end);
   /// Deletes what earlier runs and steps have inserted, so that each begins with the same data.
   [[nodiscard]] std::optional<Trouble> remove_inserted();
+  [[nodiscard]] bool is_queue() const { return options_.work.mix->share(Kind::kQueue) > 0; }
   [[nodiscard]] bool writes() const { return options_.work.mix->reads() < 1000; }
   void mark_stalls(RunReport& run) const;
   [[nodiscard]] std::unique_ptr<Driver> make_driver();
@@ -83,9 +86,10 @@ class Session {
   Options options_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Audit> audit_;
+  std::unique_ptr<JobAudit> jobs_;
   std::unique_ptr<TxnWork> txns_;
-  std::unique_ptr<Driver> driver_;
   Marks marks_;
+  std::unique_ptr<Driver> driver_;
   std::unique_ptr<Watcher> watcher_;
   std::uint64_t next_insert_ = 0;
   std::uint64_t removed_until_ = 0;  // The inserted keys before this number are deleted again.

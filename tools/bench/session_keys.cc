@@ -30,8 +30,7 @@ bool was_forbidden(const Tally& tally) {
 }  // namespace
 
 std::uint64_t Session::first_written() const {
-  const Mix& mix = *options_.work.mix;
-  return options_.load || overwrites(mix) || mix.share(Kind::kQueue) > 0 ? 0 : options_.work.keys;
+  return options_.load || overwrites(*options_.work.mix) ? 0 : options_.work.keys;
 }
 
 std::optional<Trouble> Session::survey_keys() {

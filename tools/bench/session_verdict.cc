@@ -54,14 +54,17 @@ void Session::judge_clauses() {
 }
 
 std::optional<Trouble> Session::verify() {
-  auto keys = audit_->written_keys();
+  auto keys = jobs_ ? jobs_->last_jobs() : audit_->written_keys();
   std::erase_if(keys, [this](std::uint64_t key) {
     return key >= options_.work.keys && key < removed_until_;
   });
   say("verifying " + std::to_string(keys.size()) + " written keys");
   VerifyResult verdict;
   verdict.keys = keys.size();
-  verdict.one_in = audit_->verified_one_in();
+  if (jobs_)
+    verdict.jobs = jobs_->findings();
+  else
+    verdict.one_in = audit_->verified_one_in();
   for (int i = 0; i < kVerifyTries; ++i) {
     Phase phase;
     phase.what = Phase::What::kVerify;
@@ -112,6 +115,8 @@ std::optional<std::string> Session::complaint() const {
     return "the history is not linearizable" + other_cause;
   if (report_.serializable && !report_.serializable->good())
     return "the history is not serializable" + other_cause;
+  if (report_.verify && report_.verify->has_job_faults())
+    return "a job was given out again after it was finished, or to two clients at once";
   if (report_.verify && !report_.verify->good()) {
     return std::to_string(report_.verify->lost) + " acknowledged writes are lost, " +
            kv::count_text(report_.verify->unreadable, "key") + " cannot be read" +

@@ -134,6 +134,26 @@ class BenchTest(unittest.TestCase):
         self.assertTrue(report["check"]["serializable"], report["check"])
         self.assertGreater(report["check"]["operations"], 0)
 
+    def test_a_queue_keeps_its_jobs_through_a_kill_which_the_failures_name(self):
+        report = self.bench(
+            "--cluster", "3", "--workload", "queue", "--keys", "50", "--clients", "12", "--verify",
+            "--duration", "3s", "--warmup", "0", "--chaos", "kill-leader@1s:1s", status=1)
+        self.assertEqual(report["errors_by_fault"], {"kill-leader@1s:1s": report["errors"]})
+        named = f"; {report['errors']} during the fault kill-leader@1s:1s"
+        self.assertIn(named, report["failure"])
+        self.assertIn(named, "".join(report["warnings"]))
+        done = report["ops"] - report["errors"]
+        self.assertEqual(report["verify"], {"keys": 50, "lost": 0, "unreadable": 0, "one_key_in": 1,
+                                            "finished": done, "repeated": 0, "claimed_twice": 0})
+        shares = report["jobs_by_endpoint"]
+        self.assertEqual((len(shares), sum(shares), all(shares)), (3, done, True))
+
+    def test_clients_of_an_embedded_queue_wait_for_too_few_jobs(self):
+        with tempfile.TemporaryDirectory() as store:
+            report = self.bench("--endpoints", f"embedded:{store}", "--workload", "queue", "--keys",
+                                "3", "--clients", "4", "--ops", "40", "--warmup", "0", "--verify")
+        self.assertEqual(report["verify"]["finished"], 40)
+
     def test_transfers_span_partitions_unless_they_are_tagged(self):
         patient = ["--timeout", f"{10 * PATIENCE:.0f}s"]
         with Cluster(1, ["--partitions", "8", "--timeout", f"{5 * PATIENCE:.0f}s"]) as cluster:
@@ -158,7 +178,7 @@ class BenchTest(unittest.TestCase):
             for key in theirs:
                 node.write(key, "mine")
             for target in (http, f"cairn://{native}"):
-                for work in (["get"], ["ycsb-e", "--verify"], ["queue"],
+                for work in (["get"], ["ycsb-e", "--verify"], ["queue", "--verify"],
                              ["txn", "--check", "serializable"]):
                     with self.subTest(target=target, work=work):
                         self.bench("--endpoints", target, *small, "--ops", "60", "--warmup", "50ms",

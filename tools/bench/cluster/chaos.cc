@@ -48,6 +48,7 @@ void Chaos::harm(const ChaosStep& step) {
     }
     node = cluster_.leader();
   }
+  marks_.begin_fault(step.text);
   switch (step.what) {
     case What::kKillFollower:
       node = (node + 1) % cluster_.size();
@@ -67,6 +68,7 @@ void Chaos::harm(const ChaosStep& step) {
   }
   sleep_until(Clock::now() + step.length);
   make_well(step, node);
+  marks_.end_fault(Clock::now());
 }
 
 void Chaos::make_well(const ChaosStep& step, std::size_t node) {

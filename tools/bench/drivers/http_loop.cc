@@ -202,7 +202,8 @@ bool HttpLoop::take_answers(Connection& connection, Clock::time_point now) {
     const auto outcome = connection.reader.next(answer);
     if (outcome == AnswerReader::Outcome::kNeedMore) return true;
     if (outcome == AnswerReader::Outcome::kBroken || connection.in_flight.empty()) return false;
-    const Operation operation = connection.in_flight.pop();
+    Operation operation = connection.in_flight.pop();
+    operation.endpoint = connection.endpoint;
     --in_flight_;
     const auto second = lane_->ended(operation, protocol_.judge(operation, answer), now);
     if (second) {

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "tools/bench/measure/job_audit.h"
+#include "tools/bench/measure/marks.h"
 #include "tools/bench/workloads/survey.h"
 #include "tools/bench/workloads/txn_work.h"
 #include "tools/lib/text/text_table.h"
@@ -186,10 +188,12 @@ void Lane::choose(Operation& operation) {
       operation.key = chooser_.existing(random_);
       operation.keyed = work_.mix->keyed;
       return;
-    case Kind::kInsert:
     case Kind::kQueue:
+      operation.action = Action::kClaim;
+      return;
+    case Kind::kInsert:
       operation.action = Action::kPut;
-      operation.tail = operation.key = chooser_.to_insert();
+      operation.key = chooser_.to_insert();
       tally_.next_insert = chooser_.next_insert();
       return;
     case Kind::kScan:
@@ -229,7 +233,8 @@ std::optional<Operation> Lane::txn_ended(const Operation& operation, const Outco
 
 std::optional<Operation> Lane::guard_failed(const Operation& operation, Clock::time_point now) {
   if (operation.conflicts == kConflictsMax) {
-    failed(operation, {.code = "txn_conflict"}, now);
+    const bool claims = operation.action == Action::kClaim;
+    failed(operation, {.code = claims ? "no_free_job" : "txn_conflict"}, now);
     return std::nullopt;
   }
   ++tally_.conflicts;
@@ -239,24 +244,64 @@ std::optional<Operation> Lane::guard_failed(const Operation& operation, Clock::t
   return next;
 }
 
-std::optional<Operation> Lane::next_in_queue(const Operation& done, const Outcome& outcome) const {
-  const std::uint64_t oldest = done.tail - work_.keys;
-  if (done.kind != Kind::kQueue || (done.action == Action::kRemove && done.key == oldest))
-    return std::nullopt;
-  Operation next = done;
-  next.action = done.action == Action::kPut ? Action::kScan : Action::kRemove;
-  next.key = done.action == Action::kPut ? 0 : oldest;
-  next.length = 1;
-  // The lanes of an earlier phase stopped unevenly. A key that they left would stay the head.
-  const std::uint64_t first_of_phase = std::max(work_.keys, phase_.first_insert) - work_.keys;
-  if (outcome.first_key && *outcome.first_key < first_of_phase) next.key = *outcome.first_key;
-  return next;
+std::optional<Operation> Lane::claim_ended(const Operation& claim, const Outcome& outcome,
+                                           Clock::time_point now) {
+  if (!outcome.job) return guard_failed(claim, now);
+  Operation finish = claim;
+  finish.action = Action::kFinish;
+  finish.key = *outcome.job;
+  finish.receipt = outcome.revision;
+  finish.job_revision = outcome.job_revision;
+  finish.value = random_.next();
+  finish.asked = now;
+  tally_.next_insert = std::max(tally_.next_insert, finish.key + work_.keys + 1);
+  if (work_.jobs != nullptr) work_.jobs->claimed(finish, claim.asked, now);
+  return finish;
+}
+
+std::optional<Operation> Lane::job_ended(const Operation& operation, const Outcome& outcome,
+                                         Clock::time_point now) {
+  if (outcome.result == Outcome::Result::kError) {
+    failed(operation, outcome, now);
+  } else if (phase_.what == Phase::What::kVerify) {
+    return job_verified(operation, outcome, now);
+  } else if (operation.action == Action::kClaim) {
+    return claim_ended(operation, outcome, now);
+  } else if (outcome.result == Outcome::Result::kConflict) {
+    failed(operation, {.code = "claim_lost"}, now);
+  } else {
+    if (work_.jobs != nullptr) work_.jobs->finished(operation);
+    std::vector<std::uint64_t>& jobs = tally_.jobs_by_endpoint;
+    jobs.resize(std::max(jobs.size(), operation.endpoint + 1));
+    ++jobs[operation.endpoint];
+    succeeded(operation, now);
+  }
+  return std::nullopt;
+}
+
+/// A finish of unknown outcome may still take effect, so a job is read before its successor.
+std::optional<Operation> Lane::job_verified(const Operation& get, const Outcome& outcome,
+                                            Clock::time_point now) {
+  const JobAudit::Fate fate = work_.jobs->fate_of(get.key);
+  const bool exists = outcome.result == Outcome::Result::kOk;
+  if (!exists && fate != JobAudit::Fate::kWaiting) {
+    Operation successor = get;
+    successor.key += work_.keys;
+    successor.asked = now;
+    return successor;
+  }
+  exists&& fate != JobAudit::Fate::kFinished ? succeeded(get, now)
+                                             : failed(get, {.code = "lost"}, now);
+  return std::nullopt;
 }
 
 std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& outcome,
                                      Clock::time_point now) {
   if (puts_off(operation, outcome, now)) return std::nullopt;
   if (operation.action == Action::kTxn) return txn_ended(operation, outcome, now);
+  if (operation.kind == Kind::kQueue ||
+      (phase_.what == Phase::What::kVerify && work_.jobs != nullptr))
+    return job_ended(operation, outcome, now);
   if (phase_.what == Phase::What::kVerify) {
     verified(operation, outcome, now);
     return std::nullopt;
@@ -265,7 +310,7 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
   if (witness_ != nullptr && phase_.what != Phase::What::kCleanup)
     witness_->ended(operation, outcome, now);
   if (fill_) fill_->ended(operation, outcome.result == Outcome::Result::kOk, now);
-  if (operation.tail != 0 && operation.action == Action::kPut) chooser_.insert_ended(operation.key);
+  if (operation.kind == Kind::kInsert) chooser_.insert_ended(operation.key);
   if (outcome.result == Outcome::Result::kError) {
     failed(operation, outcome, now);
     return std::nullopt;
@@ -286,10 +331,6 @@ std::optional<Operation> Lane::ended(const Operation& operation, const Outcome& 
     return second;
   }
   tally_.items += outcome.items;
-  if (auto next = next_in_queue(operation, outcome)) {
-    next->asked = now;
-    return next;
-  }
   succeeded(operation, now);
   return std::nullopt;
 }
@@ -324,6 +365,7 @@ void Lane::count(Clock::time_point now) {
 void Lane::succeeded(const Operation& operation, Clock::time_point now) {
   const std::uint64_t latency = nanoseconds(now - operation.due);
   const bool write = operation.action == Action::kPut || operation.action == Action::kRemove ||
+                     operation.action == Action::kFinish ||
                      (operation.txn && operation.txn->shape != Transaction::Shape::kRead);
   tally_.latency.record(latency);
   tally_.service.record(nanoseconds(now - operation.began));
@@ -344,6 +386,9 @@ void Lane::failed(const Operation& operation, const Outcome& outcome, Clock::tim
   ++tally_.errors_by_code[outcome.code];
   if (!outcome.detail.empty() && !tally_.details_by_code.contains(outcome.code))
     tally_.details_by_code[outcome.code] = printable(outcome.detail.substr(0, kDetailBytesMax));
+  if (work_.marks != nullptr)
+    if (const auto fault = work_.marks->fault_since(operation.began))
+      ++tally_.errors_by_fault[*fault];
   tally_.failing.record(nanoseconds(now - operation.due));
   tally_.failing_service += now - operation.began;
   tally_.series.failed(now - start_);

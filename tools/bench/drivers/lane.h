@@ -71,11 +71,15 @@ class Lane {
   void choose_txn(Operation& operation);
   std::optional<Operation> txn_ended(const Operation& operation, const Outcome& outcome,
                                      Clock::time_point now);
-  /// Returns the next attempt of a guarded update, unless it has had too many.
+  /// Returns the next attempt of a guarded update or a claim, unless it has had too many.
   std::optional<Operation> guard_failed(const Operation& operation, Clock::time_point now);
-  /// Returns the next step of an operation of a queue, or nothing after its last.
-  [[nodiscard]] std::optional<Operation> next_in_queue(const Operation& done,
-                                                       const Outcome& outcome) const;
+  /// These three return the next step of a job or of its verification, if there is one.
+  std::optional<Operation> claim_ended(const Operation& claim, const Outcome& outcome,
+                                       Clock::time_point now);
+  std::optional<Operation> job_ended(const Operation& operation, const Outcome& outcome,
+                                     Clock::time_point now);
+  std::optional<Operation> job_verified(const Operation& get, const Outcome& outcome,
+                                        Clock::time_point now);
   void succeeded(const Operation& operation, Clock::time_point now);
   void failed(const Operation& operation, const Outcome& outcome, Clock::time_point now);
   void publish_latencies(Clock::time_point now);

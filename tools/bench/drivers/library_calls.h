@@ -71,15 +71,12 @@ void library_scan(Library& library, const Work& work, std::string key, std::uint
   options.limit = static_cast<std::uint32_t>(length);
   options.read = read;
   library.async_scan(std::move(options),
-                     [&work, done = std::move(done)](const kv::Result<kv::ScanResult>& result) {
+                     [done = std::move(done)](const kv::Result<kv::ScanResult>& result) {
                        Outcome outcome;
                        if (result.has_error()) {
                          outcome = failed_outcome(result.error());
                        } else {
                          outcome.items = result->items.size();
-                         if (outcome.items != 0)
-                           outcome.first_key =
-                               number_of_key(result->items.front().key, work.prefix);
                        }
                        done(std::move(outcome));
                      });
@@ -111,13 +108,28 @@ inline kv::Txn declared(const Transaction& txn) {
   return out;
 }
 
-inline Outcome txn_outcome(const kv::Result<kv::TxnResult>& result) {
+inline kv::Txn finish_of(const Work& work, const ValuePool& values, const Operation& finish) {
+  const std::string job = key_of(work, finish.key), claim = claim_key_of(work, finish.key);
+  return {.conditions = {{.key = claim,
+                          .field = kv::Compare::Field::kCreateRevision,
+                          .number = finish.receipt},
+                         kv::Compare::revision_is(job, finish.job_revision)},
+          .then = {kv::TxnOp::remove(job), kv::TxnOp::remove(claim),
+                   kv::TxnOp::put(key_of(work, finish.key + work.keys), values.at(finish.value))}};
+}
+
+inline Outcome txn_outcome(const Work& work, const kv::Result<kv::TxnResult>& result) {
   if (result.has_error()) return failed_outcome(result.error());
   Outcome outcome{.revision = result->revision};
   if (!result->succeeded) outcome.result = Outcome::Result::kConflict;
-  for (const kv::TxnOpResult& one : result->results)
+  for (const kv::TxnOpResult& one : result->results) {
     if (one.kind == kv::TxnOp::Kind::kGet)
       outcome.seen.push_back(one.item ? Seen{one.item->mod_revision, one.item->value} : Seen{});
+    for (const kv::Item& job : one.items) {
+      outcome.job = number_of_key(job.key, work.prefix);
+      outcome.job_revision = job.mod_revision;
+    }
+  }
   return outcome;
 }
 
@@ -125,12 +137,20 @@ template <class Library>
 void library_call(Library& library, const Work& work, const ValuePool& values,
                   const Operation& operation, CallTarget::Done done) {
   std::string key = operation.txn ? std::string() : key_of(work, operation.key);
+  const auto send = [&](kv::Txn txn) {
+    library.async_txn(std::move(txn),
+                      [&work, done = std::move(done)](const kv::Result<kv::TxnResult>& result) {
+                        done(txn_outcome(work, result));
+                      });
+  };
   switch (operation.action) {
     case Operation::Action::kTxn:
-      return library.async_txn(declared(*operation.txn),
-                               [done = std::move(done)](const kv::Result<kv::TxnResult>& result) {
-                                 done(txn_outcome(result));
-                               });
+      return send(declared(*operation.txn));
+    case Operation::Action::kClaim:
+      return send(
+          {.then = {kv::TxnOp::claim(work.prefix, work.claims, {.ttl = work.claim_ttl()})}});
+    case Operation::Action::kFinish:
+      return send(finish_of(work, values, operation));
     case Operation::Action::kPut: {
       std::string value;
       values.append(value, operation);

@@ -52,14 +52,6 @@ std::uint64_t count_of(std::string_view text, std::string_view word) {
   return count;
 }
 
-std::optional<std::uint64_t> first_key_in(std::string_view list, std::string_view prefix) {
-  constexpr std::string_view kMember = "\"key\":\"";
-  const std::size_t at = list.find(kMember);
-  if (at == list.npos) return std::nullopt;
-  list.remove_prefix(at + kMember.size());
-  return number_of_key(list.substr(0, list.find('"')), prefix);
-}
-
 class CairnProtocol final : public Protocol {
  public:
   CairnProtocol(const Work& work, bool stamps)
@@ -84,6 +76,10 @@ class CairnProtocol final : public Protocol {
         return;
       case Action::kTxn:
         return append_cairn_txn(out, *operation.txn, host);
+      case Action::kClaim:
+        return append_claim(out, work_, host);
+      case Action::kFinish:
+        return append_finish(out, work_, operation, values_.at(operation.value), host);
       case Action::kGet:
         out += "GET /v1/kv/";
         append_key(out += prefix_, operation.key, work_.key_size);
@@ -118,13 +114,12 @@ class CairnProtocol final : public Protocol {
     if (!answer.body.starts_with('{')) return {Outcome::Result::kError, "not_a_node", false};
     if (operation.survey != nullptr) return show_cairn_page(*operation.survey, answer.body);
     if (operation.action == Action::kTxn) return judge_cairn_txn(*operation.txn, answer.body);
+    if (operation.kind == Kind::kQueue) return judge_job(work_, answer.body);
     if (operation.action == Action::kPut && work_.consistency == Consistency::kCausal)
       note_write(find_revision(answer.body));
     Outcome outcome;
     if (operation.action == Action::kScan) {
       outcome.items = count_of(answer.body, "\"mod_revision\":");
-      if (operation.kind == Kind::kQueue)
-        outcome.first_key = first_key_in(answer.body, work_.prefix);
     } else if (stamps_ && operation.action == Action::kGet) {
       outcome.stamp = read_stamp(find_value(answer.body));
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
+#include <format>
 
 #include "http/text/encodings.h"
 #include "tools/bench/workloads/values.h"
@@ -87,6 +88,13 @@ constexpr TxnDialect kEtcdDialect{
                   http::decode_padded_base64(json_text(item, "value")).value_or("")};
     }};
 
+void append_post(std::string& out, std::string_view path, std::string_view host,
+                 std::string_view body) {
+  append_all(out, "POST ", path, " HTTP/1.1\r\n", host,
+             "Content-Type: application/json\r\nContent-Length: ", std::to_string(body.size()),
+             "\r\n\r\n", body);
+}
+
 void append_txn(std::string& out, const TxnDialect& dialect, const Transaction& txn,
                 std::string_view host) {
   thread_local std::string body;  // keeps its memory, as the buffers of plain requests do
@@ -105,9 +113,7 @@ void append_txn(std::string& out, const TxnDialect& dialect, const Transaction& 
   add_list(dialect.then, txn.shape == Transaction::Shape::kRead ? dialect.get : dialect.put);
   if (guarded && txn.reads_on_conflict) add_list(dialect.otherwise, dialect.get);
   body += '}';
-  append_all(out, "POST ", dialect.path, " HTTP/1.1\r\n", host,
-             "Content-Type: application/json\r\nContent-Length: ", std::to_string(body.size()),
-             "\r\n\r\n", body);
+  append_post(out, dialect.path, host, body);
 }
 
 /// The usual answer, that of a write which took place, is not parsed. etcd leaves out `false`.
@@ -134,6 +140,36 @@ void append_cairn_txn(std::string& out, const Transaction& txn, std::string_view
 
 void append_etcd_txn(std::string& out, const Transaction& txn, std::string_view host) {
   append_txn(out, kEtcdDialect, txn, host);
+}
+
+void append_claim(std::string& out, const Work& work, std::string_view host) {
+  append_post(out, kCairnDialect.path, host,
+              std::format(R"({{"then":[{{"claim":"{}","under":"{}","ttl":"{}ms"}}]}})", work.prefix,
+                          work.claims, work.claim_ttl().count()));
+}
+
+void append_finish(std::string& out, const Work& work, const Operation& finish,
+                   std::string_view value, std::string_view host) {
+  append_post(out, kCairnDialect.path, host,
+              std::format(R"({{"if":[{{"key":"{0}","create_revision":{1}}},)"
+                          R"({{"key":"{2}","mod_revision":{3}}}],)"
+                          R"("then":[{{"delete":"{2}"}},{{"delete":"{0}"}},)"
+                          R"({{"put":"{4}","value":"{5}"}}]}})",
+                          claim_key_of(work, finish.key), finish.receipt, key_of(work, finish.key),
+                          finish.job_revision, key_of(work, finish.key + work.keys), value));
+}
+
+Outcome judge_job(const Work& work, std::string_view body) {
+  const boost::json::object answer = json_object(body);
+  if (!answer.contains("succeeded")) return {Outcome::Result::kError, "not_a_node"};
+  Outcome outcome{.revision = json_number(answer, "revision")};
+  if (json_text(answer, "succeeded") != "true") outcome.result = Outcome::Result::kConflict;
+  const auto& result = as_object_or_empty(json_array(answer, "results").if_contains(0));
+  for (const boost::json::object& job : json_objects(result, "items")) {
+    outcome.job = number_of_key(json_text(job, "key"), work.prefix);
+    outcome.job_revision = json_number(job, "mod_revision");
+  }
+  return outcome;
 }
 
 Outcome judge_cairn_txn(const Transaction& txn, std::string_view body) {

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -35,8 +36,27 @@ class Marks {
     return std::exchange(marks_, {});
   }
 
+  void begin_fault(std::string name) {
+    const std::lock_guard lock(mutex_);
+    fault_ = std::move(name);
+    fault_felt_until_ = Clock::time_point::max();
+  }
+  /// An election and new connections may follow the end of a fault.
+  void end_fault(Clock::time_point now) {
+    constexpr std::chrono::seconds kRecovery{2};
+    const std::lock_guard lock(mutex_);
+    fault_felt_until_ = now + kRecovery;
+  }
+  /// Returns the latest fault, if an operation that began then and ends now has met it.
+  [[nodiscard]] std::optional<std::string> fault_since(Clock::time_point began) const {
+    const std::lock_guard lock(mutex_);
+    return began < fault_felt_until_ ? std::optional(fault_) : std::nullopt;
+  }
+
  private:
-  std::mutex mutex_;
+  mutable std::mutex mutex_;
+  std::string fault_;
+  Clock::time_point fault_felt_until_ = Clock::time_point::min();
   std::map<std::string, std::size_t> counts_;
   std::vector<Mark> marks_;
 };

@@ -5,6 +5,16 @@
 #include "tools/lib/text/text_table.h"
 
 namespace cairn::tools::bench {
+namespace {
+
+std::string faults_text(const Tally& tally) {
+  std::string text;
+  for (const auto& [fault, count] : tally.errors_by_fault)
+    text += (text.empty() ? "; " : ", ") + std::to_string(count) + " during the fault " + fault;
+  return text;
+}
+
+}  // namespace
 
 bool is_overload(const std::string& code) {
   return code == "overloaded" || code == "http_429" || code == "grpc_8";
@@ -22,6 +32,10 @@ void Tally::merge(const Tally& other) {
   failing_service += other.failing_service;
   for (const auto& [code, count] : other.errors_by_code) errors_by_code[code] += count;
   details_by_code.insert(other.details_by_code.begin(), other.details_by_code.end());
+  for (const auto& [fault, count] : other.errors_by_fault) errors_by_fault[fault] += count;
+  jobs_by_endpoint.resize(std::max(jobs_by_endpoint.size(), other.jobs_by_endpoint.size()));
+  for (std::size_t i = 0; i < other.jobs_by_endpoint.size(); ++i)
+    jobs_by_endpoint[i] += other.jobs_by_endpoint[i];
   latency.merge(other.latency);
   service.merge(other.service);
   for (std::size_t i = 0; i < kKinds; ++i) by_kind[i].merge(other.by_kind[i]);
@@ -80,7 +94,8 @@ std::string Tally::errors_text() const {
   std::string text =
       std::to_string(errors) + " of " + std::to_string(operations) + " operations failed";
   if (most == errors_by_code.end()) return text;
-  return text + (most->second == errors ? " with " : ", most often with ") + printable(most->first);
+  return text + (most->second == errors ? " with " : ", most often with ") +
+         printable(most->first) + faults_text(*this);
 }
 
 std::string Tally::causes_text() const {
@@ -90,7 +105,7 @@ std::string Tally::causes_text() const {
     if (const auto detail = details_by_code.find(code); detail != details_by_code.end())
       text += " (" + detail->second + ")";
   }
-  return text;
+  return text + faults_text(*this);
 }
 
 WriteTimes::Gap Tally::longest_write_gap() const {

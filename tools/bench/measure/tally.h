@@ -41,7 +41,9 @@ struct Tally {
   std::uint64_t put_off = 0;    // failures outside a measurement, after which it was tried again
   AppliedLoad applied;
   std::map<std::string, std::uint64_t> errors_by_code;
-  std::map<std::string, std::string> details_by_code;  // what a server has first said of each
+  std::map<std::string, std::string> details_by_code;    // what a server has first said of each
+  std::map<std::string, std::uint64_t> errors_by_fault;  // of --chaos, as it was given
+  std::vector<std::uint64_t> jobs_by_endpoint;
   Histogram latency;  // from due to end, in nanoseconds; of those that ended well
   Histogram service;  // from begin to end
   std::array<Histogram, kKinds> by_kind;  // as latency
@@ -72,7 +74,8 @@ struct Tally {
   [[nodiscard]] bool keeps_up_with(double offered) const;
   /// Returns "822 of 901 operations failed with overloaded".
   [[nodiscard]] std::string errors_text() const;
-  /// Returns each code with its count, and with what the server has said of it.
+  /// Returns each code with its count, and with what the server has said of it, and then the
+  /// faults.
   [[nodiscard]] std::string causes_text() const;
   [[nodiscard]] const Histogram& of(Kind kind) const {
     return by_kind[static_cast<std::size_t>(kind)];

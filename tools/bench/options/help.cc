@@ -54,7 +54,8 @@ keys, and says so.
 The check for serializability turns a quarter of the transfers into appends to lists and reads of
 them. At the end the balances must add up, and the dependencies among the first 2 million list
 transactions and real time must have no cycle (G0, G1, G-single, G2).
-With --verify, each key must hold a write after which no other was begun and acknowledged.
+With --verify, each key must hold a write after which no other was begun and acknowledged. Of a
+queue, no job may be lost, come back after it was finished, or have two valid claims at once.
 
 Faults:
   kill-leader    kills the leader, and starts it again after LENGTH or 2s

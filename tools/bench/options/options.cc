@@ -254,8 +254,10 @@ Wrong check_txn_work(const Options& options) {
     return "--workload " + std::string(work.mix->name) + " needs --target cairn";
   if (!options.grpc && work.mix->share(Kind::kGuarded) + work.mix->share(Kind::kList) > 0)
     return "--workload " + std::string(work.mix->name) + " needs --target grpc";
-  if (queue && options.stamps())
-    return "--workload queue deletes keys, so leave out --check linearizable and --verify";
+  if (queue && options.check) return "--workload queue is checked by --verify, not by --check";
+  if (queue && !options.load) return "--workload queue needs its jobs: leave out --no-load";
+  if (queue && options.verify && work.keys > kAccountsMax)
+    return "--verify follows a queue of up to " + std::to_string(kAccountsMax) + " --keys";
   if (work.mix->share(Kind::kTxn) == 0)
     return options.check_serializable ? Wrong("--check serializable needs --workload txn")
                                       : Wrong();

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/bench/measure/job_audit.h"
 #include "tools/bench/measure/marks.h"
 #include "tools/bench/measure/tally.h"
 #include "tools/bench/report/environment.h"
@@ -44,7 +45,9 @@ struct VerifyResult {
   std::uint64_t unreadable = 0;         // could not be read
   std::uint64_t one_in = 1;             // only one key in so many was watched
   std::vector<std::uint64_t> examples;  // of lost ones
-  [[nodiscard]] bool good() const { return lost == 0 && unreadable == 0; }
+  std::optional<JobFindings> jobs{};    // of a queue, whose waiting jobs are the keys
+  [[nodiscard]] bool has_job_faults() const { return jobs && jobs->repeated + jobs->shared > 0; }
+  [[nodiscard]] bool good() const { return lost == 0 && unreadable == 0 && !has_job_faults(); }
 };
 
 struct Report {

@@ -34,6 +34,18 @@ void add_by_kind(JsonWriter& json, const Tally& tally) {
   json.close();
 }
 
+void add_shares(JsonWriter& json, const Tally& tally) {
+  if (!tally.errors_by_fault.empty()) {
+    json.open("errors_by_fault");
+    for (const auto& [fault, count] : tally.errors_by_fault) json.number(fault, count);
+    json.close();
+  }
+  if (tally.jobs_by_endpoint.empty()) return;
+  json.open_list("jobs_by_endpoint");
+  for (const std::uint64_t jobs : tally.jobs_by_endpoint) json.number({}, jobs);
+  json.close_list();
+}
+
 /// Adds a slot's counts to the open object, and closes it.
 void close_with_slot(JsonWriter& json, const Series::Slot& slot) {
   json.number("ops", slot.operations - slot.errors);
@@ -236,6 +248,10 @@ void add_verdicts(JsonWriter& json, const Report& report) {
   if (report.verify) {
     json.open("verify").number("keys", report.verify->keys).number("lost", report.verify->lost);
     json.number("unreadable", report.verify->unreadable);
+    if (const auto& jobs = report.verify->jobs) {
+      json.number("finished", jobs->finished).number("repeated", jobs->repeated);
+      json.number("claimed_twice", jobs->shared);
+    }
     json.number("one_key_in", report.verify->one_in).close();
   }
   if (report.slo.empty()) return;
@@ -284,9 +300,12 @@ std::string report_json(const Report& report) {
   if (tally.not_sent > 0) json.number("not_sent", tally.not_sent);
   add_by_kind(json, tally);
   if (tally.items > 0) json.number("items_scanned", tally.items);
-  if (tally.of(Kind::kTxn).count() + tally.of(Kind::kGuarded).count() > 0)
+  if (tally.of(Kind::kTxn).count() + tally.of(Kind::kGuarded).count() +
+          tally.of(Kind::kQueue).count() >
+      0)
     json.number("conflicts", tally.conflicts);
   if (tally.absent > 0) json.number("absent", tally.absent);
+  add_shares(json, tally);
   add_outcome(json, report);
   add_gap(json, tally);
   add_bottleneck(json, report);

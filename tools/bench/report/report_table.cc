@@ -220,8 +220,14 @@ std::string verdicts_text(const Report& report) {
   }
   if (const auto& verify = report.verify) {
     out += (verify->good() ? "verified: " : "NOT verified: ") + std::to_string(verify->keys) +
-           " written keys" + watched(verify->one_in) + ", " + std::to_string(verify->lost) +
-           " lost, " + std::to_string(verify->unreadable) + " unreadable\n";
+           (verify->jobs ? " waiting jobs" : " written keys") + watched(verify->one_in) + ", " +
+           std::to_string(verify->lost) + " lost, " + std::to_string(verify->unreadable) +
+           " unreadable";
+    if (const auto& jobs = verify->jobs)
+      out += "; " + std::to_string(jobs->finished) + " finished, " +
+             std::to_string(jobs->repeated) + " repeated, " + std::to_string(jobs->shared) +
+             " claimed twice at once";
+    out += "\n";
   }
   for (const ClauseVerdict& verdict : report.slo) {
     out += std::string(verdict.met ? "met      " : "NOT met  ") + verdict.text + ": " +
@@ -252,6 +258,11 @@ std::string report_table(const Report& report) {
   out += "\n";
   for (const auto& [code, count] : tally.errors_by_code) {
     out += "  " + std::to_string(count) + " " + printable(code) + "\n";
+  }
+  if (tally.jobs_by_endpoint.size() > 1) {
+    out += "jobs by endpoint:";
+    for (const std::uint64_t jobs : tally.jobs_by_endpoint) out += " " + std::to_string(jobs);
+    out += "\n";
   }
   out += "applied: " + applied_text(tally) + "\n";
   out += fill_text(report) + latency_table(report, tally) + histogram_text(tally.latency);

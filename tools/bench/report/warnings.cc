@@ -154,7 +154,8 @@ std::vector<std::string> warnings_of(const Report& report) {
   if (!report.cut_short.empty())
     warnings.insert(warnings.begin(), "the run was cut short: " + report.cut_short);
   add_other_runs(report, warnings);
-  if (const Tally& failing = report.diagnosed().tally; !failing.details_by_code.empty())
+  if (const Tally& failing = report.diagnosed().tally;
+      !failing.details_by_code.empty() || !failing.errors_by_fault.empty())
     warnings.push_back("operations failed: " + failing.causes_text());
   if (run.tally.absent > 0)
     warnings.push_back(std::to_string(run.tally.absent) + " gets found no key, and read no value");

@@ -48,7 +48,10 @@ const std::vector<Mix>& mixes() {
       {"scan", {0, 0, 0, 1000, 0}, D::kUniform, "read 1 to --scan-length items from a key on"},
       {"txn", {0, 0, 0, 0, 0, 1000}, D::kUniform, "transfers: two conditions and two puts"},
       {"keyed", {0, 1000}, D::kUniform, "overwrite keys, each with a fresh idempotency key", true},
-      {"queue", {0, 0, 0, 0, 0, 0, 1000}, D::kUniform, "put at the tail, list the head, delete it"},
+      {"queue",
+       {0, 0, 0, 0, 0, 0, 1000},
+       D::kUniform,
+       "compete to claim a job, then finish it and add one"},
       {"guarded", {0, 0, 0, 0, 0, 0, 0, 1000}, D::kUniform, "gRPC: Kubernetes' guarded updates"},
       {"list", {0, 0, 0, 0, 0, 0, 0, 0, 1000}, D::kUniform, "gRPC: all keys, --scan-length a page"},
       {"ycsb-a", {500, 500, 0, 0, 0}, D::kZipfian, "update heavy: 50 % get, 50 % put"},
@@ -76,6 +79,12 @@ std::string key_of(const Work& work, std::uint64_t number) {
   if (work.txns != nullptr) return work.txns->key_of(number);
   std::string key = work.prefix;
   append_key(key, number, work.key_size);
+  return key;
+}
+
+std::string claim_key_of(const Work& work, std::uint64_t job) {
+  std::string key = work.claims;
+  append_key(key, job, work.key_size);
   return key;
 }
 

@@ -1,6 +1,7 @@
 // What a run does: its operations, and what all of its phases share.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <boost/container/static_vector.hpp>
@@ -22,8 +23,8 @@ enum class Consistency { kLinearizable, kLease, kCausal, kBounded, kEventual };
 /// Returns the name that --consistency and the HTTP API use.
 [[nodiscard]] const char* consistency_name(Consistency consistency);
 
-/// What an operation counts as. kModify is a get and then a put of the same key. kQueue puts a
-/// key at the tail, lists the first item, and deletes the key that is --keys before the tail.
+/// What an operation counts as. kModify is a get and then a put of the same key. kQueue claims a
+/// job, and then finishes it and adds the job that is --keys behind it, so that --keys always wait.
 /// kGuarded puts a key if its revision is the one last seen, and else reads it and tries again.
 /// kList reads all keys in pages, at one revision.
 enum class Kind { kGet, kPut, kInsert, kScan, kModify, kTxn, kQueue, kGuarded, kList };
@@ -55,6 +56,8 @@ struct Mix {
 /// Returns an idempotency key that no call before has, in this run or another.
 [[nodiscard]] std::string fresh_idempotency_key();
 
+class JobAudit;
+class Marks;
 class Survey;
 class TxnWork;
 
@@ -76,13 +79,20 @@ struct Work {
   bool fills = false;                              // --fill, whose puts are the measurement
   std::uint64_t readers = 0;                       // of the clients of a fill
   std::chrono::milliseconds timeout{10'000};       // of an operation
+  std::string claims{};          // of a queue: the prefix of its claims; `prefix` is its jobs'
+  JobAudit* jobs = nullptr;      // of a queue with --verify, which the session owns
+  const Marks* marks = nullptr;  // They know the faults of --chaos.
 
+  [[nodiscard]] std::chrono::milliseconds claim_ttl() const {
+    return std::max<std::chrono::milliseconds>(timeout, std::chrono::seconds{1});
+  }
   /// Returns the bytes of a key and its value.
   [[nodiscard]] std::uint64_t item_size() const { return prefix.size() + key_size + value_size; }
 };
 
 /// Returns the whole key of this number. With transactions the accounts come first, then the lists.
 [[nodiscard]] std::string key_of(const Work& work, std::uint64_t number);
+[[nodiscard]] std::string claim_key_of(const Work& work, std::uint64_t job);
 /// Returns the first key behind the prefix, where scans end; empty if there is no prefix.
 [[nodiscard]] std::string end_of_keys(const Work& work);
 
@@ -142,7 +152,7 @@ struct Transaction {
 /// One request, one step of a read-modify-write or of a queue, or one attempt of a transaction.
 struct Operation {
   /// What is asked of the server.
-  enum class Action : std::uint8_t { kGet, kPut, kScan, kTxn, kRemove };
+  enum class Action : std::uint8_t { kGet, kPut, kScan, kTxn, kRemove, kClaim, kFinish };
   Action action = Action::kGet;
   Kind kind = Kind::kGet;
   bool linearizable = false;  // of a read: whatever the run's consistency is
@@ -154,12 +164,14 @@ struct Operation {
   Clock::time_point began;
   Clock::time_point asked;  // when this request was made
   std::shared_ptr<const Transaction> txn{};
-  std::uint32_t conflicts = 0;  // that its earlier attempts met
-  bool keyed = false;           // of a put: it gets a fresh idempotency key
-  std::uint64_t tail = 0;       // of a queue: the key that it has put
-  std::uint64_t place = 0;      // of a fill's put: its place in the order of the keys
-  bool fresh_value = false;     // of a put: `value` is the seed of a value of its own
-  Survey* survey = nullptr;     // of a scan: it has the range, and is shown the items
+  std::uint32_t conflicts = 0;     // that its earlier attempts met
+  bool keyed = false;              // of a put: it gets a fresh idempotency key
+  std::uint64_t place = 0;         // of a fill's put: its place in the order of the keys
+  bool fresh_value = false;        // of a put: `value` is the seed of a value of its own
+  Survey* survey = nullptr;        // of a scan: it has the range, and is shown the items
+  std::uint64_t receipt = 0;       // of a finish: the revision of its claim
+  std::uint64_t job_revision = 0;  // of a finish
+  std::size_t endpoint = 0;        // over HTTP: the one that has answered
 };
 
 /// What became of a request.
@@ -171,8 +183,9 @@ struct Outcome {
   std::uint64_t items = 0;     // that a scan returned
   std::uint64_t revision = 0;  // of a transaction
   std::vector<Seen> seen{};    // for each part of a transaction that read; otherwise empty
-  std::optional<std::uint64_t> first_key{};  // that a scan returned
-  std::string detail{};                      // of an error: the server's cause and advice
+  std::optional<std::uint64_t> job{};  // that a claim has got
+  std::uint64_t job_revision = 0;
+  std::string detail{};  // of an error: the server's cause and advice
 };
 
 }  // namespace cairn::tools::bench
