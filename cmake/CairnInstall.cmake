@@ -60,6 +60,7 @@ function(cairn_closure out target)
   set(${out} ${target} ${${out}} PARENT_SCOPE)
 endfunction()
 
+cairn_closure(cairn_client_archives cairn_client)
 cairn_closure(cairn_kv_archives cairn_kv)
 set(cairn_library_archives ${cairn_kv_archives})
 cairn_closure(cairn_library_archives cairn_http)

@@ -26,16 +26,19 @@ install(FILES /usr/share/doc/libxxhash-dev/copyright DESTINATION share/doc/libca
         RENAME copyright.xxhash COMPONENT development_copyright EXCLUDE_FROM_ALL OPTIONAL)
 
 # A compiler from outside the distribution needs a newer libstdc++ than the system has, so the
-# package brings it. Linked statically, it would clash with the copy that LevelDB loads.
+# programs bring it, also in the build tree. Linked statically, it would clash with the copy that
+# LevelDB loads.
 execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
                 OUTPUT_VARIABLE cairn_runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
 file(REAL_PATH "${cairn_runtime}" cairn_runtime)
 if(EXISTS "${cairn_runtime}" AND NOT cairn_runtime MATCHES "^(/usr)?/lib")
+  file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/lib/cairn)
+  file(CREATE_LINK ${cairn_runtime} ${PROJECT_BINARY_DIR}/lib/cairn/libstdc++.so.6 SYMBOLIC)
   install(CODE "
     set(folder \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/cairn\")
     file(MAKE_DIRECTORY \"\${folder}\")
     execute_process(COMMAND \"${CMAKE_STRIP}\" -o \"\${folder}/libstdc++.so.6\" \"${cairn_runtime}\"
-                    COMMAND_ERROR_IS_FATAL ANY)" COMPONENT service EXCLUDE_FROM_ALL)
+                    COMMAND_ERROR_IS_FATAL ANY)" COMPONENT programs)
   install(FILES /usr/share/doc/libstdc++6/copyright DESTINATION share/doc/cairn
           RENAME copyright.libstdc++ COMPONENT service EXCLUDE_FROM_ALL OPTIONAL)
   set_target_properties(kvd kvctl kvbench kvsim PROPERTIES

@@ -1,4 +1,4 @@
-# cairn.pc and cairn-kv.pc, for programs that are built without CMake.
+# A file for each library, and cairn.pc with all of them, for programs that are built without CMake.
 
 # Finds the library files of imported targets. A package manager such as Conan makes interface
 # targets, which have no file and name other targets, often inside generator expressions.
@@ -78,6 +78,8 @@ set(cairn_drop_unused -Wl,--gc-sections)
 if(APPLE)
   set(cairn_drop_unused -Wl,-dead_strip)
 endif()
+cairn_pc_file(cairn-client "${cairn_client_archives}" ${cairn_drop_unused})
 cairn_pc_file(cairn-kv "${cairn_kv_archives}" ${cairn_drop_unused})
+cairn_pc_file(cairn-http "${cairn_library_archives}" ${cairn_drop_unused})
 set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME development)  # This one links the simulator.
 cairn_pc_file(cairn "${cairn_installed}")

@@ -11,8 +11,8 @@ jobs:
     container: debian:12
     steps:
       - run: apt-get update && apt-get upgrade -y && apt-get install -y ca-certificates gh
-      - uses: actions/checkout@v4
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/checkout@v7
+      - uses: mamba-org/setup-micromamba@v3
       - run: bash -c '. tools/dev/compilers.sh && install_compilers'
       - run: tools/release --publish "$GITHUB_REF_NAME" dist
       - run: gh release create "$GITHUB_REF_NAME" dist/* --draft --notes "See CHANGELOG.md."

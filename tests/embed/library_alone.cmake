@@ -18,7 +18,7 @@ function(configure_against_it project)
 endfunction()
 
 install_component(library files)
-if(files MATCHES "cairn_sim|bin/" OR NOT files MATCHES "cairn-kv\\.pc")
+if(files MATCHES "cairn_sim|bin/" OR NOT files MATCHES "client\\.pc.*http\\.pc.*kv\\.pc")
   message(FATAL_ERROR "the component library has these files: ${files}")
 endif()
 configure_against_it(find_package)

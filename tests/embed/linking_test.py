@@ -53,6 +53,13 @@ CONNECTS = """
 #include <cairn/kv/client.h>
 int main() { return !cairn::kv::Client::connect({}); }
 """
+SERVES = """
+#include <cairn/http/server.h>
+int main() {
+  auto store = cairn::kv::Store::open({.storage = cairn::kv::Storage::kMemory}).value();
+  return !cairn::http::Server::start(store, {});
+}
+"""
 STORE, CLIENT = "cairn::kv::Store::open", "cairn::kv::client::Core::"
 PARTS = (STORE, CLIENT, "cairn::kv::sim::", "cairn::http::")
 TRANSACTS = """
@@ -108,6 +115,13 @@ class Linking(unittest.TestCase):
         self.succeed("make", "-f", HERE / "makefile/Makefile",
                      f"SOURCE={HERE}/find_package/main.cc")
         self.assertEqual(self.succeed("./consumer"), "ok\n")
+
+    def test_the_client_and_the_http_server_link_by_their_own_packages(self):
+        for package, source in {"cairn-client": CONNECTS, "cairn-http": SERVES}.items():
+            with self.subTest(package):
+                (self.dir / "program.cc").write_text(source)
+                self.succeed(CXX, "-std=c++20", "program.cc", *self.pkg_config("--cflags", package),
+                             *self.pkg_config("--libs", package))
 
     def test_a_plugin_by_pkg_config_exports_nothing_of_cairn_or_asio(self):
         self.succeed(CXX, "-std=c++20", "-O2", "-shared", "-fPIC", "-fvisibility=hidden",

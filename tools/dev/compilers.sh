@@ -13,13 +13,15 @@ fetch_compilers() {
   rm -f "$1"/gxx/lib/gcc/*/*/specs  # It would put this directory on each program's library path.
 }
 
-# install_compilers: makes them the system's defaults.
+# install_compilers: makes them the system's defaults, with the libstdc++ that gcc's programs need.
 install_compilers() {
-  local top=/opt/compilers name
+  local top=/opt/compilers libraries name
   fetch_compilers "$top" || return
   for name in cc gcc c++ g++; do
     printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$top/gxx/bin/$name" |
       install /dev/stdin "/usr/local/bin/$name" || return
   done
-  ln -sf "$top"/cmake/bin/{cmake,cpack,ctest} /usr/local/bin
+  ln -sf "$top"/cmake/bin/{cmake,cpack,ctest} /usr/local/bin || return
+  libraries=/usr/local/lib/$(uname -m)-linux-gnu
+  mkdir -p "$libraries" && ln -sf "$top/gxx/lib/libstdc++.so.6" "$libraries" && ldconfig
 }
