@@ -87,7 +87,9 @@ class _Write:
 
     def applied_to(self, before: Item | None) -> Item | None:
         value = self.value if self.by is None else b"%d" % _sum(_number_of(before), self.by)
-        life = before if before and _expires(before) and self.keeps_lifetime() else self
+        life: Item | _Write = self
+        if before and _expires(before) and self.keeps_lifetime():
+            life = before
         return None if value is None else Item(to_key(self.key), value, lease=life.lease,
                                                ttl=life.ttl)
 
