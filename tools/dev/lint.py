@@ -38,6 +38,8 @@ WINDOWS_ONLY = re.compile(r"(.*/port|tests)/windows/.*\.(cc|h)")
 # This compiles only in the copy of the tree that tests/hacking/toy_request.py has edited.
 EXEMPT = {"tests/hacking/toy_test.cc"}
 EXEMPT.add("benchmarks/peers/etcd_client_load.go")  # tools/bench-peers has its imports and vets it.
+# tools/bench-peers unpacks their libraries, and compiles them with warnings and go vet.
+EXEMPT |= {"benchmarks/replicated/dqlite_node.cc", "benchmarks/replicated/hashicorp_node.go"}
 EXEMPT.add("cmake/capnp_0_9/kj/string.h")  # It compiles only in the place of a system header.
 JAVASCRIPT = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")
 CODE = (*JAVASCRIPT, ".jsx", ".tsx", ".c", ".cc", ".cpp", ".cxx", ".h", ".hh", ".hpp", ".go",
