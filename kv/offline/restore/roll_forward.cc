@@ -62,8 +62,8 @@ class FolderRestore {
     }
     if (found_.has_long_lease && !options_.leased_ttl && !options_.skip_leased)
       return Error(Errc::kConfiguration,
-                   "some keys have a lease of more than 30 days, which is the longest ttl of a "
-                   "key: say with --leased what becomes of them");
+                   "some keys have a lease of more than 30 days: say with --leased what becomes "
+                   "of them");
     options_.at = 0;
     const LaterChanges changes{base_.revision, reached_, found_.has_access_control,
                                std::bind_front(&FolderRestore::fold, this),

@@ -87,6 +87,48 @@ TEST_P(Contract, Bounds_OutsideOfThePrefix_OrChangedInARepeat_AreRefused) {
   EXPECT_EQ(letters_at(kv(), p), "bcdef");
 }
 
+TEST_P(Contract, List_Backward_SeesOwnWrites_AndConflictsOnlyWithWhatItHasListed) {
+  for (const std::string& p : {key("p/"), "listed backward by " + GetParam() + "/"}) {
+    put_letters(kv(), p);
+    const TxnOp last_three = TxnOp::list(p, 3, {.end = p + "f", .reverse = true});
+    const auto listed_by = [&](const Txn& txn) { return kv().txn(txn).value().results.back(); };
+    EXPECT_EQ(values_of(listed_by({.then = {last_three}}).items), "edc");
+    const TxnOpResult own =
+        listed_by({.then = {TxnOp::remove(p + "e"), TxnOp::put(p + "cc", "X"), last_three}});
+    EXPECT_EQ(values_of(own.items), "dXc");
+    EXPECT_TRUE(own.more);
+    const auto attempts_beside = [&](const std::string& rival) {
+      bool first = true;
+      const auto function = [&](Transaction& t) {
+        t.put(p + "z", "Z").put(p + "a", "A");
+        t.result(values_of(t.list(p, 3, {.reverse = true})));
+        if (std::exchange(first, false)) kv().put(p + rival, rival).value();
+      };
+      const TransactResult done = kv().transact(function).value();
+      return done.result + std::to_string(done.attempts);
+    };
+    EXPECT_EQ(attempts_beside("b"), "Zfd1");
+    EXPECT_EQ(attempts_beside("g"), "Zgf2");
+  }
+}
+
+TEST_P(Contract, Claim_TakesTheFirstFreeJobs_AndALongTtlStays) {
+  using namespace std::chrono_literals;
+  const std::string jobs = key("jobs/"), claims = key("claims/");
+  put_letters(kv(), jobs);
+  const Txn take{.then = {TxnOp::claim(jobs, claims, {.limit = 4, .ttl = 90 * 24h})}};
+  const TxnResult first = kv().txn(take).value();
+  EXPECT_EQ(values_of(first.results[0].items), "abcd");
+  EXPECT_EQ(values_of(kv().txn(take).value().results[0].items), "ef");
+  const Item claim = kv().get(claims + "d").value().value();
+  EXPECT_EQ(claim.create_revision, first.revision);
+  EXPECT_GT(claim.ttl, 90 * 24h - 10min);
+  EXPECT_LE(claim.ttl, 90 * 24h);
+  kv().put(key("archive"), "v", {.ttl = kLeaseTtlMax}).value();
+  EXPECT_GT(kv().get(key("archive")).value().value().ttl, kLeaseTtlMax - 10min);
+  EXPECT_EQ(outcome_of(kv().put(key("archive"), "v", {.ttl = kLeaseTtlMax + 1ms})), "bad_request");
+}
+
 TEST_P(Contract, List_WithBounds_SeesOwnWrites_AndConflictsOnlyBetweenThem) {
   for (const std::string& p : {key("p/"), "listed by " + GetParam() + "/"}) {
     put_letters(kv(), p);

@@ -209,7 +209,7 @@ TEST(Leases, BadInput_IsRefused_AndNothingIsDone) {
   const LockRequest for_a_year{
       .action = LockRequest::Action::kAcquire, .name = "l", .ttl = std::chrono::days{365}};
   EXPECT_EQ(code_of(story.ask(1, for_a_year)), Errc::kBadRequest);
-  EXPECT_EQ(story.put_with(1, "k", {.ttl = std::chrono::days{365}}), Errc::kBadRequest);
+  EXPECT_EQ(story.put_with(1, "k", {.ttl = std::chrono::days{3654}}), Errc::kBadRequest);
   EXPECT_EQ(story.put_with(1, "k", {.lease = 4096, .ttl = seconds{5}}), Errc::kBadRequest);
   for (const LeaseId id : {LeaseId{4096}, LeaseId{4097}, ~LeaseId{0}}) {
     for (const auto action : {LeaseAction::kKeepAlive, LeaseAction::kInspect, LeaseAction::kRevoke})

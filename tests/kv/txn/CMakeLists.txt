@@ -5,5 +5,5 @@ cairn_test(kv_txn_test
 
 if(NOT CAIRN_SANITIZE STREQUAL "thread")
   cairn_test(kv_txn_story_test LIBS cairn::sim LABELS unit simulated
-    SOURCES range_story_test.cc spanning_test.cc story_test.cc)
+    SOURCES claim_test.cc range_story_test.cc spanning_test.cc story_test.cc)
 endif()

@@ -94,6 +94,7 @@ class TxnModel {
     if (op.kind == Kind::kList) {
       for (const auto& entry : items)
         if (below(entry)) result.items.push_back(entry.second);
+      if (op.reverse) std::ranges::reverse(result.items);
       result.more = result.items.size() > op.limit;
       if (result.more) result.items.resize(op.limit);
     }

@@ -75,7 +75,7 @@ class RandomTxns {
     if (choice < 5) {
       const auto limit = static_cast<std::uint32_t>(1 + below(30));
       const std::string prefix = letters(0);
-      return TxnOp::list(prefix.substr(0, below(3)), limit);
+      return TxnOp::list(prefix.substr(0, below(3)), limit, {.reverse = limit % 2 == 0});
     }
     if (choice < 8) return TxnOp::get(letters(1));
     if (choice < 10) {

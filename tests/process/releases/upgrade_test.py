@@ -12,14 +12,14 @@ from old_release import (EIGHTH, FIFTH, FIRST, FOURTH, NINTH, SECOND, SEVENTH, S
                          THIRD, MixedCluster, fill_tables, old_kvd)
 
 HOLD = ("--feature-level", "10")
-NEWEST = 11
+NEWEST = 12
 LEVELS = {FIRST: 1, SECOND: 4, THIRD: 5, FOURTH: 6, FIFTH: 7, SIXTH: 8, SEVENTH: 9, EIGHTH: 10,
           NINTH: 10, TENTH: 11}
 
 
-def newer_write(node):
-    """A request that needs level 11."""
-    return node.ask("PUT", "/v1/kv/kept?keep_ttl=true", "1")
+def newer_write(node, headers=None):
+    """A request that needs level 12."""
+    return node.ask("PUT", f"/v1/kv/kept?ttl={90 * 86400}", "1", headers or {})
 
 
 def levels(cluster):
@@ -226,7 +226,7 @@ class RollingAtLevel10(RollingUpgrade, unittest.TestCase):
 
 
 class RollingAtLevel11(RollingUpgrade, unittest.TestCase):
-    level, hold = 11, ()
+    level, hold = 11, ("--feature-level", "11")
 
 
 class FullStop(unittest.TestCase):
@@ -264,8 +264,7 @@ class FullStop(unittest.TestCase):
                 node.ask("GET", "/v1/node", None, admin).json()["feature_level"], 10)
             listed = node.ask("GET", "/v1/kv?prefix=plain/", None, admin).json()["items"]
             self.assertEqual({item["key"]: item["value"] for item in listed}, items)
-        wait_until(lambda: node.ask("PUT", "/v1/kv/kept?keep_ttl=true", "1", admin).status == 200,
-                   30, "the newest level")
+        wait_until(lambda: newer_write(node, admin).status == 200, 30, "the newest level")
         if release == FIRST:
             again = node.put("once", b"1", **{"Idempotency-Key": "first"})
             return self.assertEqual(again.json()["revision"], once)

@@ -57,9 +57,9 @@ test("a ttl can be set, and a ttl or a lease goes only on request", story(async 
   await open(page, "keys?prefix=ending/");
   await button(page, "New key").click();
   await page.getByRole("textbox", { name: "Key", exact: true }).fill("ending/key");
-  await setTtl("31d");
+  await setTtl("3654d");
   await button(page, "Save").click();
-  await see(page, /^Expected 1 second to 30 days/);
+  await see(page, /^Expected 1 second to 10 years/);
   await checkAccessibility(page, "phone");
   await setTtl("1h30m");
   await confirm(page, "Save");
