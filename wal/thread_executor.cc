@@ -66,6 +66,7 @@ void ThreadExecutor::start(const std::shared_ptr<State>& state) {
   state->thread.join();
   state->thread = port::Thread(state->name, [state] {
     if (state->priority == Priority::kBackground) port::lower_priority_of_this_thread();
+    if (state->priority == Priority::kPrompt) port::hasten_wakeups_of_this_thread();
     state->id = std::this_thread::get_id();
     {
       const std::lock_guard lock(state->mutex);

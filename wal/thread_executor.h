@@ -23,7 +23,8 @@ class ThreadExecutor final : public Executor {
   using OnBroken = std::function<void(std::exception_ptr)>;
 
   /// kBackground: the thread yields the processor to those that somebody waits for (nice 10).
-  enum class Priority { kNormal, kBackground };
+  /// kPrompt: its tasks are short, and a caller waits for each.
+  enum class Priority { kNormal, kBackground, kPrompt };
 
   /// `name` is the thread's, cut to the 15 bytes that the system shows.
   ///

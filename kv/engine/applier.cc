@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "kv/command/codec/footprint.h"
 #include "kv/command/codec/lease_command.h"
 #include "kv/command/codec/limits.h"
 #include "kv/command/codec/txn_codec.h"
@@ -82,20 +83,25 @@ EngineResult<void> Applier::apply_decoded(std::span<const ApplyItem> items,
   return {};
 }
 
-/// A session or a retry key may have a stored answer, and leases, locks and quotas have records.
+/// A retry key may have a stored answer, and leases, locks and quotas have records.
 bool Applier::applies_from_memory(raft::GroupId id, const Command& command) {
   const Group* const group = groups_.find(id);
   if (group == nullptr || group->quota_check != nullptr || !group->cut_points.empty()) return false;
-  if (command.kind != CommandKind::kWrite || is_extended(command) || command.return_previous ||
-      command.session.client != 0 || !command.idempotency_key.empty() || !command.decide.empty())
+  if ((command.kind != CommandKind::kWrite && command.kind != CommandKind::kTxn) ||
+      is_extended(command) || command.return_previous || !command.idempotency_key.empty() ||
+      !command.decide.empty() ||
+      has_operation(command.txn, [](const TxnOp& op) { return op.ttl.count() != 0; }))
     return false;
-  if (!priors_.buffers(command.operations.size())) return false;
+  if (!priors_.buffers(command.operations.size() + command.txn.members())) return false;
   items_.expect({}, {});
   for (const auto& [type, table] : group->tables)
     if (table->reads_database(&command, items_)) return false;
-  return std::ranges::all_of(command.operations, [&](const Operation& operation) {
-    return items_.changes_from_memory(*group, operation.key);
+  bool is_in_memory = true;
+  for_each_key_use(command, [&](const KeyUse& use) {
+    is_in_memory = is_in_memory && use.range == nullptr && use.read_bytes == 0 && use.lease == 0 &&
+                   items_.changes_from_memory(*group, use.key);
   });
+  return is_in_memory;
 }
 
 /// The buffers of small commands serve again; what is large is given back.

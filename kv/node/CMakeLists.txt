@@ -11,6 +11,7 @@ cairn_library(kv_node
   hosting/peers/router.cc
   hosting/replication/log_mismatch.cc
   hosting/replication/raft_driver.cc
+  hosting/replication/lease_time.cc
   hosting/runtime/node_runtime.cc
   hosting/runtime/ticker.cc
   hosting/runtime/timings.cc
@@ -37,6 +38,7 @@ cairn_library(kv_node
   replica/member/replica_proposals.cc
   replica/member/replica_reads.cc
   replica/time/revision_clock.cc
+  replica/time/cluster_clock.cc
   replica/routing/routes.cc
   replica/rpc/rpc.cc
   replica/read/scans.cc
@@ -48,8 +50,10 @@ cairn_library(kv_node
   service/node_writes.cc
   service/renewal_rights.cc
   service/peer_dispatch.cc
+  service/peer_server.cc
   service/tick_schedule.cc
   service/admission/gate.cc
+  service/admission/txn_checks.cc
   service/leases/overdue_keys.cc
   service/leases/prerequisites.cc
   service/read/cut_view.cc
@@ -116,7 +120,6 @@ cairn_library(kv_node
   hosting/replication/catch_up.cc
   hosting/maintenance/compaction.cc
   hosting/maintenance/garbage_manager.cc
-  hosting/replication/lease_time.cc
   hosting/replication/log_archive.cc
   hosting/replication/member_positions.cc
   hosting/maintenance/memory_budget.cc
@@ -150,7 +153,6 @@ cairn_library(kv_node
   repair/state_repair.cc
   repair/state_rpc.cc
   repair/state_views.cc
-  replica/time/cluster_clock.cc
   replica/read/read_budget.cc
   replica/snapshot/low_disk_grace.cc
   replica/snapshot/snapshot_inbox.cc
@@ -158,7 +160,6 @@ cairn_library(kv_node
   service/cluster_report.cc
   service/metrics_report.cc
   service/network_warnings.cc
-  service/peer_server.cc
   service/requests.cc
   service/reshard_bounds.cc
   service/reshard_call.cc
@@ -173,7 +174,6 @@ cairn_library(kv_node
   service/admission/lease_checks.cc
   service/admission/policy_stand_in.cc
   service/admission/token_date.cc
-  service/admission/txn_checks.cc
   service/admission/claim_checks.cc
   service/leases/fenced_queries.cc
   service/leases/keep_alives.cc

@@ -250,8 +250,11 @@ void Store::Impl::remove_prefix(std::string&& prefix, RemovePrefixOptions&& opti
 }
 
 void Store::Impl::get(std::string&& key, ReadOptions&& options, Callback<ReadResult>&& done) {
-  call_node<&Node::get>(*this, begin_call(CallMetrics::Kind::kGet), Committed::kNo, done, key,
-                        options);
+  if (!PlainCallScope::active())
+    return call_node<&Node::get>(*this, begin_call(CallMetrics::Kind::kGet), Committed::kNo, done,
+                                 key, options);
+  begin_read(std::move(done), node_call<&Node::get, ReadResult>(*this, 0, key, options),
+             begin_call(CallMetrics::Kind::kGet));
 }
 
 void Store::Impl::scan(ScanOptions&& options, Callback<ScanResult>&& done) {

@@ -46,7 +46,7 @@ class BlockingWrite {
         if (Direct<T> answer = (node.*Directly)(std::move(kept)..., later, std::move(who)))
           done(std::move(*answer));
       };
-      host.post_plain_write(store_.task_of(answer_at_latch(), std::move(queued)));
+      host.post_plain_call(store_.task_of(answer_at_latch(), std::move(queued)));
     }
     if (latch_) return store_.wait_at(*latch_);
     // Without a result, an exception has ended the write, and stops the store.

@@ -54,7 +54,7 @@ class HostSnapshot final : public DirectSnapshot {
   }
   void await_read_index(std::chrono::microseconds time, Callback<bool> done) const override {
     const raft::GroupId group = plan_.value_or(DirectReads::GetPlan()).group;
-    store_.async<bool>(Committed::kNo, std::move(done), [=](Node& node, Callback<bool> answer) {
+    store_.begin_read<bool>(std::move(done), [=](Node& node, Callback<bool> answer) {
       node.await_read_index(group, time, std::move(answer));
     });
   }

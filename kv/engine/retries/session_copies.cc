@@ -31,7 +31,11 @@ EngineResult<SessionCopies::ByClient> SessionCopies::read(const Applying& entry)
       if (!head) return entry.database.corrupt();
       sessions.emplace(client, Session{std::move(*head)});
     } else if (const auto session = sessions.find(client); session != sessions.end()) {
-      session->second.answers.emplace(in.be<std::uint64_t>(), std::move(**value));
+      const auto keep = [&session](std::uint64_t sequence, std::string_view answer) {
+        session->second.answers.emplace(sequence, answer);
+      };
+      if (!for_each_answer(std::string_view(key).substr(1), **value, keep))
+        return entry.database.corrupt();
     }
   }
   return sessions;

@@ -1,13 +1,12 @@
 // The table of sessions. A client numbers its commands; each number is executed at most once, and a
-// repeat gets the stored answer. Heads and the numbers of stored answers are kept in memory, the
-// answers themselves in the database.
+// repeat gets the stored answer. Heads, short answers and the numbers of all others are kept in
+// memory too.
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "kv/command/codec/footprint.h"
 #include "kv/command/codec/lease_command.h"
@@ -16,6 +15,7 @@
 #include "kv/command/util/bytes.h"
 #include "kv/engine/core/groups.h"
 #include "kv/engine/core/table.h"
+#include "kv/engine/retries/kept_answers.h"
 #include "kv/engine/retries/session_copies.h"
 
 namespace cairn::kv {
@@ -28,6 +28,7 @@ class Sessions final : public Table {
  public:
   explicit Sessions(Group& group)
       : options_(group.options),
+        level_(group.record.level),
         ownership_(group.ownership),
         hash_(group.hash),
         holdings_(group.holdings),
@@ -39,6 +40,7 @@ class Sessions final : public Table {
   void expire(Applying& entry) override;
   std::uint32_t count() const override { return static_cast<std::uint32_t>(sessions_.size()); }
   void save(Changes& changes) override;
+  bool reads_database(const Command* next, ItemStore& items) const override;
 
   EngineResult<void> take_copy(Applying& entry, const CopiedRecord& copy,
                                std::uint64_t /*giver_lease_ms*/) override {
@@ -63,15 +65,10 @@ class Sessions final : public Table {
     kMalformed,     // the sequence is 0, or not above the command's `acknowledged`
     kBeyondWindow,  // too many unacknowledged commands: the client must retry later
   };
-  struct Stored {
-    std::uint64_t sequence = 0;
-    std::uint64_t word = 0;
-    std::int64_t bytes = 0;
-  };
   struct Session {
     SessionRecord head;
-    std::uint64_t word = 0;       // the head's contribution to the state hash
-    std::vector<Stored> answers;  // sequences rise, all above head.acknowledged
+    std::uint64_t word = 0;  // the head's contribution to the state hash
+    KeptAnswers answers;     // all above head.acknowledged
   };
   using Map = std::map<std::uint64_t, Session>;
 
@@ -91,6 +88,7 @@ class Sessions final : public Table {
                 std::uint64_t now_ms, Changes& changes);
   /// Stores the answer of a command that check() called new.
   void record(const SessionStamp& stamp, std::string answer, Changes& changes);
+  void forget_answers(Map::iterator at, std::uint64_t upto, Changes& changes);
   EngineResult<Answer> stored_answer(const Applying& entry) const;
   bool idle(const Session& session, std::uint64_t now_ms) const;
   bool remove_oldest(std::uint64_t now_ms, std::uint64_t idle_ms, Changes& changes);
@@ -99,9 +97,9 @@ class Sessions final : public Table {
   void remove(Map::iterator at, Changes& changes);
   void head_changed(Map::iterator at);
   std::string head_key(std::uint64_t client) const;
-  std::string answer_key(std::uint64_t client, std::uint64_t sequence) const;
 
   const EngineOptions& options_;
+  const FeatureLevel& level_;
   const OwnershipPtr& ownership_;
   StateHash& hash_;
   HoldingLedger& holdings_;
@@ -110,15 +108,9 @@ class Sessions final : public Table {
   Map sessions_;
   std::set<std::pair<std::uint64_t, std::uint64_t>> by_activity_;  // (active_ms, client)
   std::set<std::uint64_t> unwritten_heads_;
+  std::set<std::pair<std::uint64_t, std::uint64_t>> unwritten_blocks_;  // (client, block)
   SessionCopies copies_{answer_prefix_, hash_};
 };
-
-/// Returns the first answer with a later sequence.
-template <class Answers>
-auto after(Answers& answers, std::uint64_t sequence) {
-  return std::upper_bound(answers.begin(), answers.end(), sequence,
-                          [](std::uint64_t s, const auto& stored) { return s < stored.sequence; });
-}
 
 /// Passes a command to the next table unless a stale partition map routed it. This check follows
 /// the session's check, because a repeat must get its stored answer in any epoch.
@@ -181,16 +173,17 @@ EngineResult<void> Sessions::load(const Database& database, std::uint32_t count)
       copies_.load(answers.key(), answers.value());
       continue;
     }
-    ByteReader key(answers.key());
-    const auto client = key.be<std::uint64_t>();
-    const auto sequence = key.be<std::uint64_t>();
+    const auto client = ByteReader(answers.key()).be<std::uint64_t>();
     const auto session = sessions_.find(client);
-    if (!key.done() || session == sessions_.end()) return database.corrupt();
-    const std::uint64_t word =
-        StateHash::record_word(Space::kSessionAnswer, answers.key(), answers.value());
-    const std::int64_t bytes = std::ssize(answers.value());
-    session->second.answers.push_back({sequence, word, bytes});
-    holdings_.add_in_memory(session->second.head.principal, kHeldSessionBytes, bytes);
+    const auto keep = [&](std::uint64_t sequence, std::string_view answer) {
+      session->second.answers.add(
+          {sequence, answer_word(client, sequence, answer), std::ssize(answer),
+           std::string(answers.key().size() == kAnswerBlockKeyBytes ? answer : "")});
+      holdings_.add_in_memory(session->second.head.principal, kHeldSessionBytes,
+                              std::ssize(answer));
+    };
+    if (session == sessions_.end() || !for_each_answer(answers.key(), answers.value(), keep))
+      return database.corrupt();
   }
   return answers.status();
 }
@@ -277,8 +270,7 @@ void Sessions::merge(std::uint64_t client, SessionCopies::Session&& given, Chang
   acknowledge(at, given.head.acknowledged, changes);
   head_changed(at);
   for (auto& [sequence, answer] : given.answers)
-    if (sequence > own.head.acknowledged &&
-        !std::ranges::binary_search(own.answers, sequence, {}, &Stored::sequence))
+    if (sequence > own.head.acknowledged && !own.answers.find(sequence))
       record({client, sequence}, std::move(answer), changes);
 }
 
@@ -371,10 +363,7 @@ Sessions::Verdict Sessions::check(const SessionStamp& stamp, std::uint64_t princ
   head_changed(at);
   const Session& session = at->second;
   if (stamp.sequence <= session.head.acknowledged) return Verdict::kStale;
-  const auto later = after(session.answers, stamp.sequence);
-  if (later != session.answers.begin() && std::prev(later)->sequence == stamp.sequence) {
-    return Verdict::kReplay;
-  }
+  if (session.answers.find(stamp.sequence) != nullptr) return Verdict::kReplay;
   if (stamp.sequence - session.head.acknowledged > window) {
     return Verdict::kBeyondWindow;
   }
@@ -382,24 +371,48 @@ Sessions::Verdict Sessions::check(const SessionStamp& stamp, std::uint64_t princ
 }
 
 void Sessions::record(const SessionStamp& stamp, std::string answer, Changes& changes) {
-  std::string key = answer_key(stamp.client, stamp.sequence);
-  const std::string_view suffix = std::string_view(key).substr(answer_prefix_.size());
-  const std::uint64_t word = StateHash::record_word(Space::kSessionAnswer, suffix, answer);
+  const std::uint64_t word = answer_word(stamp.client, stamp.sequence, answer);
   Session& session = sessions_.at(stamp.client);
   CAIRN_INVARIANT(
-      stamp.sequence > session.head.acknowledged &&
-          !std::ranges::binary_search(session.answers, stamp.sequence, {}, &Stored::sequence),
+      stamp.sequence > session.head.acknowledged && !session.answers.find(stamp.sequence),
       "a session's command is executed once");
-  const std::int64_t bytes = std::ssize(answer);
-  session.answers.insert(after(session.answers, stamp.sequence), {stamp.sequence, word, bytes});
-  holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, bytes);
+  KeptAnswer stored{stamp.sequence, word, std::ssize(answer)};
+  holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, stored.bytes);
   hash_.toggle_other(word);
-  changes.put_record(std::move(key), std::move(answer));
+  if (level_ >= kAnswerBlocksLevel && answer.size() <= kShortAnswerBytesMax) {
+    stored.in_block = std::move(answer);
+    unwritten_blocks_.insert(std::pair(stamp.client, stored.block()));
+  } else {
+    changes.put_record(answer_prefix_ + answer_suffix(stamp.client, stamp.sequence),
+                       std::move(answer));
+  }
+  session.answers.add(std::move(stored));
+}
+
+void Sessions::forget_answers(Map::iterator at, std::uint64_t upto, Changes& changes) {
+  at->second.answers.drop_upto(upto, [&](const KeptAnswer& answer) {
+    if (answer.in_block.empty())
+      changes.remove_record(answer_prefix_ + answer_suffix(at->first, answer.sequence));
+    else
+      unwritten_blocks_.insert(std::pair(at->first, answer.block()));
+    hash_.toggle_other(answer.word);
+    holdings_.add_in_memory(at->second.head.principal, kHeldSessionBytes, -answer.bytes);
+  });
+}
+
+bool Sessions::reads_database(const Command* next, ItemStore& /*items*/) const {
+  const auto at = next != nullptr ? sessions_.find(next->session.client) : sessions_.end();
+  if (at == sessions_.end()) return false;
+  const KeptAnswer* const repeated = at->second.answers.find(next->session.sequence);
+  return repeated != nullptr && repeated->in_block.empty();
 }
 
 EngineResult<Answer> Sessions::stored_answer(const Applying& entry) const {
   const SessionStamp& stamp = entry.command.session;
-  const auto stored = entry.read_record(answer_key(stamp.client, stamp.sequence));
+  EngineResult<std::optional<std::string>> stored =
+      std::optional(sessions_.at(stamp.client).answers.find(stamp.sequence)->in_block);
+  if ((*stored)->empty())
+    stored = entry.read_record(answer_prefix_ + answer_suffix(stamp.client, stamp.sequence));
   if (!stored) return stored.error();
   if (!*stored) return entry.database.corrupt();
   auto answer = decode_answer(**stored);
@@ -420,21 +433,11 @@ void Sessions::acknowledge(Map::iterator at, std::uint64_t sequence, Changes& ch
   Session& session = at->second;
   if (sequence <= session.head.acknowledged) return;
   session.head.acknowledged = sequence;
-  const auto end = after(session.answers, sequence);
-  for (auto one = session.answers.begin(); one != end; ++one) {
-    changes.remove_record(answer_key(at->first, one->sequence));
-    hash_.toggle_other(one->word);
-    holdings_.add_in_memory(session.head.principal, kHeldSessionBytes, -one->bytes);
-  }
-  session.answers.erase(session.answers.begin(), end);
+  forget_answers(at, sequence, changes);
 }
 
 void Sessions::remove(Map::iterator at, Changes& changes) {
-  for (const Stored& answer : at->second.answers) {
-    changes.remove_record(answer_key(at->first, answer.sequence));
-    hash_.toggle_other(answer.word);
-    holdings_.add_in_memory(at->second.head.principal, kHeldSessionBytes, -answer.bytes);
-  }
+  forget_answers(at, UINT64_MAX, changes);
   holdings_.add_in_memory(at->second.head.principal, kHeldSessions, -1);
   hash_.toggle_other(at->second.word);
   changes.remove_record(head_key(at->first));
@@ -455,19 +458,17 @@ void Sessions::save(Changes& changes) {
     changes.put_record(head_key(client), encode_session(sessions_.at(client).head));
   }
   unwritten_heads_.clear();
+  for (const auto& [client, number] : std::exchange(unwritten_blocks_, {})) {
+    const auto at = sessions_.find(client);
+    std::string block = at != sessions_.end() ? at->second.answers.encode_block(number) : "";
+    std::string key = answer_prefix_ + answer_block_suffix(client, number);
+    block.empty() ? changes.remove_record(std::move(key))
+                  : changes.put_record(std::move(key), std::move(block));
+  }
 }
 
 std::string Sessions::head_key(std::uint64_t client) const {
   return head_prefix_ + session_suffix(client);
-}
-
-std::string Sessions::answer_key(std::uint64_t client, std::uint64_t sequence) const {
-  std::string key;
-  key.reserve(answer_prefix_.size() + sizeof client + sizeof sequence);
-  key += answer_prefix_;
-  append_be(key, client);
-  append_be(key, sequence);
-  return key;
 }
 
 }  // namespace

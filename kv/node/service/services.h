@@ -101,7 +101,7 @@ struct Services : NodeParts {
                   router,        history,          writes,
                   prerequisites, closed_revisions, runtime.seams().commit_page_bytes};
   Resolver resolver{life, runtime, routes, replicas, storage, writes};
-  Transactions transactions{routes, reads, closed_revisions, write_router};
+  Transactions transactions{runtime.options(), routes, reads, closed_revisions, write_router};
   RangeService ranges{routes, reads, write_router, answer_memory};
   Resharder resharder{
       {runtime.self(), life, runtime, routes, replicas, storage, disk, requests, driver, writes,

@@ -110,8 +110,8 @@ class Host : public std::enable_shared_from_this<Host> {
   }
   /// Runs a blocking write on its caller's thread, if that may borrow the loop's turn now.
   [[nodiscard]] bool try_own_write(const wal::Task& write);
-  /// Queues a blocking write for whoever has the turn, which may be another caller.
-  void post_plain_write(wal::Task task);
+  /// Queues a blocking call for whoever has the turn, which may be this caller or another.
+  void post_plain_call(wal::Task task);
   /// Says whether that task should make a direct write. Only the task may ask.
   [[nodiscard]] bool queued_write_goes_directly() const;
   /// Does what run() does, but a keep-alive of another thread may wait while the node gathers them.

@@ -124,6 +124,17 @@ struct Store::Impl final : Driver {
           begin(h->node(), Callback<T>([answer](Result<T> r) { answer->give(std::move(r)); }));
         };
   }
+  /// Is async() for a read of a few keys. A blocking caller may send its question to the peers in a
+  /// borrowed turn.
+  template <class T, class Begin>
+  void begin_read(Callback<T> done, Begin&& begin, CallMetrics::Call call = {}) const {
+    if (!PlainCallScope::active() || host->left_behind())
+      return async<T>(Committed::kNo, std::move(done), std::forward<Begin>(begin), call);
+    auto answer = std::make_shared<OneAnswer<T>>(std::move(done), Committed::kNo, host.get());
+    answer->count_as(call);
+    const PlainCallScope tasks_of_others(false);
+    host->post_plain_call(task_of(std::move(answer), std::forward<Begin>(begin)));
+  }
   /// Takes a keep-alive that names no timeout, which need not wake the loop.
   void keep_alive(LeaseId lease, CallMetrics::Call call, Callback<Reply>&& done) const;
 

@@ -1,4 +1,6 @@
 // Exactly once: what a client with a session may rely on.
+#include <map>
+
 #include "tests/kv/engine/fixture.h"
 
 namespace cairn::kv::test {
@@ -181,6 +183,42 @@ TEST_F(SessionTest, Reopened_AfterExpiry_KnowsNothingOfTheOld) {
   run(open_session(7), 1001);
   EXPECT_FALSE(run(with_session(put("k", "2"), 7, 1)).error);
   EXPECT_EQ(value("k"), "2");
+}
+
+TEST_F(SessionTest, Answers_AloneAndInBlocks_OutlastARestartAndASnapshot_UntilTheyAreAcknowledged) {
+  const auto numbered = [](std::uint64_t number) {
+    Command command = with_session(put("k", std::string(200, 'v')), 7, number, 60);
+    command.return_previous = number == 63;  // That answer is too long for a block.
+    return command;
+  };
+  run(open_session(7));
+  std::map<std::uint64_t, Revision> first{{61, run(numbered(61)).revision}};
+  run(raise_level());
+  for (const std::uint64_t number : {65, 62, 63, 64}) first[number] = run(numbered(number)).revision;
+
+  raft::SnapshotMeta meta;
+  const std::vector<std::string> chunks = chunks_of(*engine_, kGroup, 700, &meta);
+  ASSERT_FALSE(install_chunks(*engine_, meta, chunks));
+  ASSERT_TRUE(flush());
+  reopen();
+  for (const auto& [number, revision] : first) EXPECT_EQ(run(numbered(number)).revision, revision);
+  EXPECT_EQ(get("k")->version, 5u);
+
+  run(with_session(put("other", "v"), 7, 66, 64));
+  ASSERT_TRUE(flush());
+  reopen();
+  EXPECT_EQ(run(numbered(64)).error, Errc::kBadRequest);
+  EXPECT_EQ(run(numbered(65)).revision, first[65]);
+}
+
+TEST_F(SessionTest, Write_AppliesFromMemory_UnlessItRepeatsOneWhoseAnswerIsOnlyStored) {
+  run(open_session(7));
+  run(with_session(put("k", "1"), 7, 1));
+  run(raise_level());
+  run(with_session(put("k", "2"), 7, 2));
+  EXPECT_FALSE(engine_->applies_from_memory(kGroup, with_session(put("k", "1"), 7, 1)));
+  EXPECT_TRUE(engine_->applies_from_memory(kGroup, with_session(put("k", "2"), 7, 2)));
+  EXPECT_TRUE(engine_->applies_from_memory(kGroup, with_session(put("k", "3"), 7, 3)));
 }
 
 TEST_F(SessionTest, RemovePrefix_Repeated_GivesTheSameCursor) {

@@ -276,7 +276,7 @@ int direct_among_queued(Store& store, int writes) {
   {
     const BlockedCallback busy(store);
     for (int i = 0; i < writes; ++i)
-      host.post_plain_write([&] { direct += host.queued_write_goes_directly() ? 1 : 0; });
+      host.post_plain_call([&] { direct += host.queued_write_goes_directly() ? 1 : 0; });
   }
   EXPECT_TRUE(store.sleep({}));
   return direct;
@@ -314,10 +314,11 @@ TEST(CallerSyncs, WhereNoCallerCouldSync_TheOptionIsRefused) {
   EXPECT_FALSE(validate({.data_dir = "d", .client = "127.0.0.1:7001", .caller_syncs = true}));
 }
 
-TEST(TurnsOfMembers, LogThreadsBorrow_WhileCallbacksStayOnTheLoopsThread) {
+TEST(TurnsOfMembers, CallersAndLogThreadsBorrow_WhileCallbacksStayOnTheLoopsThread) {
   TestCluster cluster = TestCluster::start(3).value();
-  MixedLoad load(cluster.node(1));
-  load.await_progress();
+  MixedLoad one(cluster.node(1)), other(cluster.node(2));  // At least one of them follows.
+  one.await_progress();
+  other.await_progress();
 }
 
 TEST(StopFlushWait, DiskThatHangs_IsNotWaitedFor) {

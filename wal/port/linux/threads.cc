@@ -2,7 +2,10 @@
 
 #include <semaphore.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
+#include <cstdint>
 #include <ctime>
 #include <new>
 
@@ -18,6 +21,22 @@ void name_this_thread(const char* name) noexcept {
 void lower_priority_of_this_thread() noexcept {
   constexpr int kBackgroundNice = 10;
   (void)::setpriority(PRIO_PROCESS, 0, kBackgroundNice);
+}
+
+/// From Linux 6.12 on, a thread with a shorter time slice may preempt others when it wakes. Older
+/// kernels ignore the slice, and Debian 12's C library has no wrapper for these calls.
+void hasten_wakeups_of_this_thread() noexcept {
+  constexpr std::uint64_t kSliceNanoseconds = 300'000;
+  struct {
+    std::uint32_t size, policy;
+    std::uint64_t flags;
+    std::int32_t nice;
+    std::uint32_t priority;
+    std::uint64_t runtime, deadline, period;
+  } wanted{};
+  if (::syscall(SYS_sched_getattr, 0, &wanted, sizeof wanted, 0) != 0) return;
+  wanted.runtime = kSliceNanoseconds;
+  if (wanted.policy == SCHED_OTHER) (void)::syscall(SYS_sched_setattr, 0, &wanted, 0);
 }
 
 std::optional<ThreadClock> ThreadClock::of_this_thread() noexcept {

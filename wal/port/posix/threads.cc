@@ -92,4 +92,6 @@ void Semaphore::wait() noexcept {
   state().changed.wait(lock, [this]() CAIRN_REQUIRES(state().mutex) { return state().posted; });
 }
 
+void hasten_wakeups_of_this_thread() noexcept {}
+
 }  // namespace cairn::port

@@ -74,6 +74,7 @@ Callback<Answer> Timings::explained(const Timed& what,
 
 TimingPtr Timings::conclude(const Timed& what, Micros begun, Micros took,
                             std::optional<Errc> failure) {
+  if (!what.explain && (slow_after_.count() == 0 || took <= slow_after_)) return nullptr;
   const PhaseSpans spans = runtime_.trace().since(begun);
   if (slow_after_.count() > 0 && (what.waits ? working_time(spans) : took) > slow_after_)
     keep({what, runtime_.date_ms(), failure, spans, took});

@@ -74,4 +74,17 @@ void Reads::page(ScanRequest request, Micros deadline, Callback<PageReply> done)
   ask_partition(read, std::move(request), here, std::move(done));
 }
 
+void Reads::pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,
+                        Callback<PageReply> done) {
+  trace_step(runtime_, "page", request.group, done);
+  if (request.pin.use != PinRequest::Use::kAdvance) request.pin.use = PinRequest::Use::kResume;
+  if (holder == raft::kNobody) return resume_page(request, deadline, std::move(done));
+  remotes_.pinned_page(holder, request, deadline, std::move(done));
+}
+
+void Reads::finish_list(NodeNumber holder, std::uint64_t list) {
+  if (holder == raft::kNobody) return pins_.finish(list);
+  remotes_.finish_list(holder, list);
+}
+
 }  // namespace cairn::kv

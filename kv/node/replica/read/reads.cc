@@ -228,11 +228,25 @@ void Reads::step_aside(raft::GroupId group, Micros deadline, ViewStep step, Call
   read_aside<void>(group, deadline, nullptr, std::move(on_view), std::move(done));
 }
 
+bool Reads::reads_on_loop() {
+  if (get_cost_ <= kLoopGetMax) return true;
+  get_cost_ -= get_cost_ / 64;  // Decay the average, so that the event loop is tried again.
+  return false;
+}
+
+template <class T>
+void Reads::answer_from_loop(raft::GroupId group, Micros begun, Result<T>&& result,
+                             const Callback<T>& done) {
+  const Micros took = runtime_.now() - begun;
+  get_cost_ += (std::min(took, kGetCostMax) - get_cost_) / 8;
+  PhaseSpans spans = spans_so_far(group, begun);
+  answer_with_lap(runtime_.trace(), spans, took, std::move(result), done);
+}
+
 void Reads::read_item(raft::GroupId group, std::string key, const Served& served, Revision upto,
                       Micros deadline, Callback<ReadResult> done) {
   const std::shared_ptr<Engine> engine = data_.shared_engine();
-  if (get_cost_ > kLoopGetMax) {
-    get_cost_ -= get_cost_ / 64;  // Decay the average, so that the event loop is tried again.
+  if (!reads_on_loop()) {
     const auto read = [=] { return read_present(*engine, group, key, served, upto); };
     auto was_read = [=, this, done = std::move(done)](Result<ReadResult> result) {
       if (result || result.error().code != Errc::kTxnConflict) return done(std::move(result));
@@ -245,10 +259,7 @@ void Reads::read_item(raft::GroupId group, std::string key, const Served& served
   if (!result && result.error().code == Errc::kTxnConflict)
     return read_item_later(group, std::move(key), served, result.error().revision, deadline,
                            std::move(done));
-  const Micros took = runtime_.now() - begun;
-  get_cost_ += (std::min(took, kGetCostMax) - get_cost_) / 8;
-  PhaseSpans spans = spans_so_far(group, begun);
-  answer_with_lap(runtime_.trace(), spans, took, std::move(result), done);
+  answer_from_loop(group, begun, std::move(result), done);
 }
 
 void Reads::read_item_later(raft::GroupId group, std::string key, const Served& served,
@@ -404,37 +415,36 @@ void Reads::page_of(const View& view, const ScanRequest& request, Micros deadlin
             });
 }
 
-void Reads::with_view(raft::GroupId group, std::function<KeySet()> keys, Micros deadline,
-                      std::function<Result<TxnResult>(const EngineView&)> read,
-                      Callback<TxnResult> done) {
+void Reads::with_view(raft::GroupId group, TxnRead txn, Micros deadline, Callback<TxnResult> done) {
   trace_step(runtime_, "lookup", group, done);
-  auto on_view = [this, group, deadline, keys = std::move(keys), read = std::move(read)](
-                     const Served&, Callback<TxnResult> answer) {
-    read_txn(group, keys, kTxnReadWaitsMax, deadline, read, std::move(answer));
+  auto on_view = [this, group, deadline, txn = std::move(txn)](const Served&,
+                                                               Callback<TxnResult> answer) {
+    read_txn(group, txn, kTxnReadWaitsMax, deadline, std::move(answer));
   };
   read_fresh<TxnResult>(group, {}, deadline, std::move(on_view), std::move(done));
 }
 
 /// Waits even for writers prepared after the read began: the view may show what followed them.
-void Reads::read_txn(raft::GroupId group, const std::function<KeySet()>& keys, int waits_left,
-                     Micros deadline,
-                     const std::function<Result<TxnResult>(const EngineView&)>& read,
+void Reads::read_txn(raft::GroupId group, const TxnRead& txn, int waits_left, Micros deadline,
                      Callback<TxnResult> done) {
+  const Micros begun = runtime_.now();
   View view = freeze();
   const Revision applied = view->revision(group);
   const UndecidedTxns& undecided = data_.shared_engine()->undecided(group);
-  const KeySet named = applied != 0 && undecided.writer_of(KeyRange(), applied) ? keys() : KeySet();
+  const bool may_wait = applied != 0 && undecided.writer_of(KeyRange(), applied);
+  const KeySet named = may_wait ? txn.keys() : KeySet();
   for (const KeyRange& range : named.ranges()) {
     if (!undecided.writer_of(range, applied)) continue;
     if (waits_left == 0) return done(Error(Errc::kTxnConflict));
     return writers_.await(group, range, applied, deadline, [=, this](std::optional<Error> error) {
       if (error) return done(std::move(*error));
-      read_txn(group, keys, waits_left - 1, deadline, read, done);
+      read_txn(group, txn, waits_left - 1, deadline, done);
     });
   }
+  if (txn.is_short && reads_on_loop()) return answer_from_loop(group, begun, txn.read(*view), done);
   read_large<TxnResult>(
-      group, kAnswerRecordBytesMax, deadline, nullptr,
-      [view = std::move(view), read] { return read(*view); }, std::move(done));
+      group, txn.answer_bytes_max, deadline, nullptr,
+      [view = std::move(view), read = txn.read] { return read(*view); }, std::move(done));
 }
 
 void Reads::usage(raft::GroupId group, UsageRequest asked, Micros deadline, Callback<Usage> done) {
@@ -458,19 +468,6 @@ void Reads::usage(raft::GroupId group, UsageRequest asked, Micros deadline, Call
                     std::bind_front(count, std::move(answer)));
   };
   read_fresh<Usage>(group, {}, deadline, std::move(on_view), std::move(done));
-}
-
-void Reads::pinned_page(NodeNumber holder, ScanRequest request, Micros deadline,
-                        Callback<PageReply> done) {
-  trace_step(runtime_, "page", request.group, done);
-  if (request.pin.use != PinRequest::Use::kAdvance) request.pin.use = PinRequest::Use::kResume;
-  if (holder == raft::kNobody) return resume_page(request, deadline, std::move(done));
-  remotes_.pinned_page(holder, request, deadline, std::move(done));
-}
-
-void Reads::finish_list(NodeNumber holder, std::uint64_t list) {
-  if (holder == raft::kNobody) return pins_.finish(list);
-  remotes_.finish_list(holder, list);
 }
 
 // --- time and the end --------------------------------------------------------------------------

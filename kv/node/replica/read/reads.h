@@ -85,11 +85,15 @@ class Reads {
   [[nodiscard]] bool reads_here(raft::GroupId group, const Freshness& fresh = {}) const;
   /// Says whether a read has failed here because the replica was retired, or diverged, meanwhile.
   [[nodiscard]] bool lost_replica(raft::GroupId group, const Error& error) const;
-  /// Runs a read-only transaction on a linearizable view, on the read executor. Needs a local
-  /// replica. Fails with kTxnConflict if transactions that write `keys` keep arriving.
-  void with_view(raft::GroupId group, std::function<KeySet()> keys, Micros deadline,
-                 std::function<Result<TxnResult>(const EngineView&)> read,
-                 Callback<TxnResult> done);
+  struct TxnRead {
+    std::function<KeySet()> keys;
+    std::function<Result<TxnResult>(const EngineView&)> read;
+    std::size_t answer_bytes_max = 0;
+    bool is_short = false;  // It reads a few single keys, and so may go the way of a get.
+  };
+  /// Runs a read-only transaction on a linearizable view. Needs a local replica. Fails with
+  /// kTxnConflict if transactions that write its keys keep arriving.
+  void with_view(raft::GroupId group, TxnRead txn, Micros deadline, Callback<TxnResult> done);
   /// Reads the usage of a prefix linearizably. Needs a replica here.
   void usage(raft::GroupId group, UsageRequest asked, Micros deadline, Callback<Usage> done);
   /// Calls `done` once the local replica, which must exist, has a state that satisfies `fresh`.
@@ -166,9 +170,13 @@ class Reads {
   using Settled = std::function<void(Result<std::pair<View, Revision>>)>;
   void freeze_settled(raft::GroupId group, const KeyRange& range, const Freshness& fresh,
                       std::optional<Revision> upto, Micros deadline, const Settled& done);
-  void read_txn(raft::GroupId group, const std::function<KeySet()>& keys, int waits_left,
-                Micros deadline, const std::function<Result<TxnResult>(const EngineView&)>& read,
+  void read_txn(raft::GroupId group, const TxnRead& txn, int waits_left, Micros deadline,
                 Callback<TxnResult> done);
+  /// Says whether short reads run on the event loop, because they have been quick lately.
+  [[nodiscard]] bool reads_on_loop();
+  template <class T>
+  void answer_from_loop(raft::GroupId group, Micros begun, Result<T>&& result,
+                        const Callback<T>& done);
   /// Returns a read's initial timing spans, including those of any wait that has just ended.
   [[nodiscard]] PhaseSpans spans_so_far(raft::GroupId group, Micros now) const;
   /// Reads a key, after waiting for the transactions on it that are already prepared up to `upto`.

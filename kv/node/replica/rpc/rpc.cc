@@ -3,14 +3,17 @@
 #include <capnp/message.h>
 #include <capnp/serialize.h>
 #include <kj/exception.h>
+#include <kj/io.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstring>
 #include <limits>
 #include <type_traits>
 
 #include "kv/command/codec/lifetime_word.h"
+#include "kv/command/codec/message.h"
 #include "kv/command/codec/moved.h"
 #include "kv/command/util/bytes.h"
 #include "kv/node/replica/rpc/errors.h"
@@ -35,11 +38,10 @@ std::string string_of(capnp::Data::Reader d) {
 }
 
 std::string flatten(capnp::MessageBuilder& message) {
-  const kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments =
-      message.getSegmentsForOutput();
-  kj::Array<capnp::word> words = capnp::messageToFlatArray(segments);
-  const auto bytes = words.asBytes();
-  return {reinterpret_cast<const char*>(bytes.begin()), bytes.size()};
+  std::string bytes(capnp::computeSerializedSizeInWords(message) * sizeof(capnp::word), '\0');
+  kj::ArrayOutputStream out(kj::arrayPtr(bytes.data(), bytes.size()).asBytes());
+  capnp::writeMessage(out, message);
+  return bytes;
 }
 
 /// Runs `read` on the message in `bytes`; nullopt if it is none. The bytes came in a checksummed
@@ -53,8 +55,14 @@ auto with_message(std::string_view bytes, Read read)
   std::memcpy(&segments_minus_one, bytes.data(), sizeof segments_minus_one);
   if (segments_minus_one >= kSegmentsMax) return std::nullopt;
   const std::size_t words = bytes.size() / sizeof(capnp::word);
-  kj::Array<capnp::word> aligned = kj::heapArray<capnp::word>(words);
-  std::memcpy(aligned.begin(), bytes.data(), bytes.size());
+  kj::ArrayPtr<const capnp::word> aligned(reinterpret_cast<const capnp::word*>(bytes.data()),
+                                          words);
+  kj::Array<capnp::word> copy;
+  if (reinterpret_cast<std::uintptr_t>(bytes.data()) % alignof(capnp::word) != 0) {
+    copy = kj::heapArray<capnp::word>(words);
+    std::memcpy(copy.begin(), bytes.data(), bytes.size());
+    aligned = copy;
+  }
   capnp::ReaderOptions limits;
   limits.traversalLimitInWords = words * 2 + 1024;
   limits.nestingLimit = 8;
@@ -239,7 +247,7 @@ std::optional<RpcReply> read_reply(wire::Reply::Reader reply) {
     case wire::Reply::FAILURE:
       return read_failure(reply.getFailure());
     case wire::Reply::ANSWER: {
-      auto answer = decode_answer(string_of(reply.getAnswer()));
+      auto answer = decode_answer(view_of(reply.getAnswer()));
       if (!answer) return std::nullopt;
       return std::move(*answer);
     }
@@ -266,12 +274,13 @@ std::optional<RpcReply> read_reply(wire::Reply::Reader reply) {
 }  // namespace
 
 std::string encode_write_request(raft::GroupId group, std::string_view command, Revision after) {
-  capnp::MallocMessageBuilder message(static_cast<unsigned>(command.size() / 8 + 32));
+  wire::OneSegmentBuilder message(1 + capnp::sizeInWords<wire::WriteRequest>() +
+                                  wire::blob_words(command.size()));
   auto to = message.initRoot<wire::WriteRequest>();
   to.setGroup(group);
   to.setCommand(data_of(command));
   to.setAfter(after);
-  return flatten(message);
+  return message.take();
 }
 
 std::string encode_request(const ReadRequest& request) {
@@ -371,7 +380,8 @@ std::optional<BackupRequest> decode_backup_request(std::string_view bytes) {
 
 std::string encode_reply(const RpcReply& reply, const PhaseSpans* spans,
                          std::uint64_t auth_revision, Revision newest) {
-  capnp::MallocMessageBuilder message(kFirstWords);
+  std::array<capnp::word, kFirstWords> first{};
+  capnp::MallocMessageBuilder message(kj::arrayPtr(first.data(), first.size()));
   auto to = message.initRoot<wire::Reply>();
   std::visit(ReplyWriter{to}, reply);
   to.setAuthRevision(auth_revision);

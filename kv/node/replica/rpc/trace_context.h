@@ -4,7 +4,7 @@
 // finds the spans. Nothing is allocated. Only the event loop uses these classes.
 #pragma once
 
-#include <array>
+#include <boost/container/static_vector.hpp>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -56,13 +56,12 @@ class PhaseSpans {
 
   /// Appends a span, or drops it if there are kMost already.
   void add(const PhaseSpan& span) {
-    if (size_ < kMost) spans_[size_++] = span;
+    if (spans_.size() < kMost) spans_.push_back(span);
   }
-  [[nodiscard]] std::span<const PhaseSpan> all() const { return {spans_.data(), size_}; }
+  [[nodiscard]] std::span<const PhaseSpan> all() const { return {spans_.data(), spans_.size()}; }
 
  private:
-  std::array<PhaseSpan, kMost> spans_{};
-  std::size_t size_ = 0;
+  boost::container::static_vector<PhaseSpan, kMost> spans_;
 };
 
 struct RequestTrace;

@@ -1,5 +1,6 @@
 #include "kv/node/service/txn/transactions.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <variant>
@@ -8,6 +9,7 @@
 #include "kv/command/codec/auth_stamp.h"
 #include "kv/command/codec/builders.h"
 #include "kv/command/codec/footprint.h"
+#include "kv/command/codec/limits.h"
 #include "kv/command/codec/moved.h"
 #include "kv/command/codec/txn_codec.h"
 #include "kv/engine/txn/txn_read.h"
@@ -29,10 +31,19 @@ void Transactions::read_here(raft::GroupId group, TxnBody&& txn, Micros deadline
   const auto command = std::make_shared<Command>();
   command->kind = CommandKind::kTxn;
   command->txn = std::move(txn);
+  constexpr std::size_t kFewKeys = 8;
+  bool has_ranges = false;
+  for_each_key_use(*command,
+                   [&has_ranges](const KeyUse& use) { has_ranges |= use.range != nullptr; });
+  const std::size_t keys = command->txn.members();
+  const std::size_t bytes = keys * (limits_.key_bytes_max + limits_.value_bytes_max);
   reads_.with_view(
-      group, [command] { return footprint_of(*command).all; }, deadline,
-      [group, command](const EngineView& view) { return read_txn_at(view, group, command->txn); },
-      std::move(done));
+      group,
+      {[command] { return footprint_of(*command).all; },
+       [group, command](const EngineView& view) { return read_txn_at(view, group, command->txn); },
+       has_ranges ? kAnswerRecordBytesMax : std::min(bytes, kAnswerRecordBytesMax),
+       !has_ranges && keys <= kFewKeys},
+      deadline, std::move(done));
 }
 
 void Transactions::answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp) {

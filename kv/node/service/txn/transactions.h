@@ -17,9 +17,13 @@ namespace cairn::kv {
 
 class Transactions {
  public:
-  Transactions(const Routes& routes, Reads& reads, ClosedRevisions& closed_revisions,
-               WriteRouter& router)
-      : routes_(routes), reads_(reads), closed_revisions_(closed_revisions), router_(router) {}
+  Transactions(const Options& limits, const Routes& routes, Reads& reads,
+               ClosedRevisions& closed_revisions, WriteRouter& router)
+      : limits_(limits),
+        routes_(routes),
+        reads_(reads),
+        closed_revisions_(closed_revisions),
+        router_(router) {}
 
   /// Executes the transaction, and calls `done` with a TxnResult.
   void answer(Txn&& txn, Micros deadline, Callback<Reply> done, AuthStamp auth_stamp = {});
@@ -31,6 +35,7 @@ class Transactions {
   void read(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
   void read_here(raft::GroupId group, TxnBody&& txn, Micros deadline, Callback<TxnResult> done);
 
+  const Options& limits_;
   const Routes& routes_;
   Reads& reads_;
   ClosedRevisions& closed_revisions_;
