@@ -34,13 +34,15 @@ void handle_txn(HandlerContext& context, Call&& call, Responder&& respond) {
 struct OperationShape : kv::FieldListOf<kv::TxnOp> {
   static constexpr std::string_view kName = "Operation";
   static void list(auto& f, auto& x) {
-    for (const char* name : {"put", "delete", "get", "list", "add", "delete_prefix"})
+    for (const char* name : {"put", "delete", "get", "list", "add", "delete_prefix", "claim"})
       f.json(name, x.key, style::kBytes);
     f.json("value", x.value, style::kBytes);
     f.json("by", x.by);
     f.json("limit", std::uint32_t{x.limit}, style::range(1, 10'000));
     f.json("start", x.start, style::kBytes);
     f.json("end", x.end, style::kBytes);
+    f.json("reverse", x.reverse);
+    f.json("under", x.under, style::kBytes);
     f.json("prev", x.return_previous);
     f.json("lease", x.lease);
     f.json("ttl", x.ttl);

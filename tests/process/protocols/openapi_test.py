@@ -57,6 +57,8 @@ class Served(unittest.TestCase):
         for target in ("/v1/kv/a?prev&ttl=60", "/v1/kv/a?prev", f"/v1/kv/{{t}}%FF?lease={lease}"):
             call("PUT", target, b"\xff")
         call("POST", "/v1/txn", TRANSACTION)
+        call("POST", "/v1/txn", {"then": [{"claim": "{t}/a", "under": "{t}/held/", "ttl": 60},
+                                          {"list": "{t}/", "reverse": True}]})
         call("POST", "/v1/txn", {"if": [{"key": "a", "exists": True}],
                                  "then": [{"get": "a", "ttl": None}], "else": None, "fence": None})
         call("PUT", "/v1/history", {"window": "10m", "bytes_max": None})
