@@ -77,6 +77,8 @@ TEST(TxnLines, ClaimAndList_TakeTheirOptionsInAnyOrder) {
   for (const char* wrong : {"claim j/", "claim j/ ttl 1", "claim j/ c/ ttl", "claim j/ c/ reverse",
                             "claim j/ c/ ttl 1 ttl 2", "list p/ x", "list p/ 1 limit 2"})
     EXPECT_THAT(txn_json(wrong), testing::StartsWith("line 1: ")) << wrong;
+  for (const char* wrong : {"claim j/ under c/ ttl 1", "claim j/ ttl 1"})
+    EXPECT_THAT(txn_json(wrong), testing::HasSubstr("claim takes two prefixes")) << wrong;
 }
 
 TEST(TxnLines, Mistakes_NameTheirLine) {

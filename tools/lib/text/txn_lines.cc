@@ -241,7 +241,8 @@ Complaint read_list(Words words, boost::json::object& operation) {
 }
 
 Complaint read_claim(const Words& words, boost::json::object& operation) {
-  if (words.size() < 3) return kOperationForms;
+  if (words.size() < 3 || std::ranges::contains(Words{"under", "ttl", "lease", "limit"}, words[2]))
+    return "claim takes two prefixes, as in \"claim {q}/jobs/ {q}/claims/ ttl 30s\"";
   set_json_bytes(operation, "under", words[2]);
   return read_named_options(words, 3, {"limit", "ttl", "lease", "start", "end"}, operation);
 }
