@@ -56,14 +56,14 @@ class Drawing(html.parser.HTMLParser):
 class Page:
     """`command` and the path of a page that it is to write. A picture of it is `size` large."""
 
-    def __init__(self, command, size):
+    def __init__(self, command, size, status=0):
         self.size = size
         self.chromium = find_chromium()
         self._folder = tempfile.TemporaryDirectory()
         self.folder = pathlib.Path(self._folder.name)
         self.path = self.folder / "run.html"
         ran = subprocess.run([*command, self.path], capture_output=True, text=True, timeout=120)
-        if ran.returncode != 0 or not self.path.is_file():
+        if ran.returncode != status or not self.path.is_file():
             raise AssertionError(f"{command[0]} ended with {ran.returncode}:\n"
                                  f"{ran.stdout}{ran.stderr}")
         self.source = self.path.read_text()

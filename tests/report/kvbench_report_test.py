@@ -16,6 +16,10 @@ import sys
 
 import browser
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "tools"))
+
+from fake_door import Door  # noqa: E402
+
 SIZE = (1320, 1800)
 CHARTS = ("rate", "latency", "percentiles", "histogram", "memory_bytes", "log_written_bytes")
 # Chromium opens no window as narrow as a phone, so the page is measured in a frame.
@@ -25,6 +29,15 @@ PHONE = """<iframe style="width: 390px; height: 800px; border: 0" srcdoc="{}" on
   const heights = labels.map(label => label.getBoundingClientRect().height);
   const width = page.documentElement.scrollWidth;
   document.body.append(`${{width}} wide, ${{Math.min(...heights)}} high`);
+"></iframe><svg></svg>"""
+# Lists the verdicts that one sees without scrolling, and says which are red.
+VERDICTS = """<iframe style="width: 1280px; height: 400px" srcdoc="{}" onload="
+  for (const verdict of this.contentDocument.querySelectorAll('#verdicts li')) {{
+    const {{top, bottom, height}} = verdict.getBoundingClientRect();
+    const [red, green] = getComputedStyle(verdict).color.match(/[0-9]+/g);
+    if (top >= 0 && bottom <= 400 && height >= 16)
+      document.body.append(`${{verdict.textContent}}${{red > 2 * green ? ' in red' : ''}};`);
+  }}
 "></iframe><svg></svg>"""
 
 
@@ -108,6 +121,29 @@ def check_capacity(kvbench):
     return ["the report of --capacity does not lead with its answer and its chart"]
 
 
+def check_failure(kvbench, script, flags, wanted):
+    """The server answers by `script`, and so gives a check something to find."""
+    door = Door(aside=("/metrics", "/v1/cluster"))
+    door.script = script
+    command = [kvbench, "--endpoints", door.url, "--overwrite", "--keys", "1", "--clients", "1",
+               "--ops", "100", "--warmup", "0", "--seed", "4", *flags, "--report"]
+    try:
+        with browser.Page(command, SIZE, status=1) as page:
+            page.path.write_text(VERDICTS.format(html.escape(page.source)))
+            seen = "".join(browser.Drawing(page.drawn()).text).strip()
+    finally:
+        door.stop()
+    return [] if seen == wanted else [f"the report begins with '{seen}', not '{wanted}'"]
+
+
+def check_failures(kvbench):
+    return (check_failure(kvbench, ["ok"] * 30 + ["stale"],
+                          ["--workload", "mixed", "--check", "linearizable", "--verify"],
+                          "✗ linearizable in red;✓ nothing lost;") +
+            check_failure(kvbench, ["ok"] * 100 + ["forget"], ["--verify"],
+                          "✗ nothing lost in red;"))
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("kvbench")
@@ -125,7 +161,8 @@ def main():
                     page.picture(options.picture or page.folder / "light.png") +
                     page.picture(options.dark or page.folder / "dark.png",
                                  "--blink-settings=preferredColorScheme=0") +
-                    check_on_a_phone(page) + check_capacity(options.kvbench))
+                    check_on_a_phone(page) + check_capacity(options.kvbench) +
+                    check_failures(options.kvbench))
 
     return browser.exit_status(test)
 

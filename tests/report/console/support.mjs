@@ -12,8 +12,15 @@ const browser = await chromium.launch({
   args: ["--disable-gpu", "--no-proxy-server",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
 });
-const context = await browser.newContext({ reducedMotion: "reduce" });
-context.setDefaultTimeout(20e3 * TIME_SCALE);
+
+/** Makes a browser profile. It does not know the tests' CA, so it takes any node's certificate. */
+export async function newContext(options) {
+  const context =
+    await browser.newContext({ reducedMotion: "reduce", ignoreHTTPSErrors: true, ...options });
+  context.setDefaultTimeout(20e3 * TIME_SCALE);
+  return context;
+}
+const usualContext = await newContext();
 
 export const closeBrowser = () => browser.close();
 
@@ -21,9 +28,9 @@ export const closeBrowser = () => browser.close();
 export const encode = key => Buffer.from(key).toString("hex").replace(/../g, "%$&");
 
 /** Sends a request, again while the cluster is too busy, and returns the response. */
-export async function send(method, path, body, token) {
+export async function send(method, path, body, token, node = NODES[0]) {
   for (let tries = 1; ; tries++) {
-    const response = await fetch(`${NODES[0].url}/v1/${path}`, {
+    const response = await fetch(`${node.url}/v1/${path}`, {
       method, headers: token ? { Authorization: `Bearer ${token}` } : {},
       body: body?.constructor === Object ? JSON.stringify(body) : body,
     });
@@ -31,8 +38,8 @@ export async function send(method, path, body, token) {
   }
 }
 
-export async function call(method, path, body, token) {
-  const response = await send(method, path, body, token);
+export async function call(method, path, body, token, node) {
+  const response = await send(method, path, body, token, node);
   const answer = await response.json();
   assert.ok(response.ok, `${method} ${path}: ${answer.detail}`);
   return answer;
@@ -59,7 +66,7 @@ export async function read(key, token) {
 
 /** Runs a story in a new tab. It fails if the page throws, breaks its security policy, or asks
  * anybody but its node. `provoked` matches a complaint that the story itself causes. */
-export const story = (run, provoked) => async () => {
+export const story = (run, provoked, context = usualContext) => async () => {
   const page = await context.newPage();
   const faults = [];
   page.on("pageerror", error => faults.push(error.stack));
