@@ -83,7 +83,7 @@ TEST_F(RequestRoutes, BadParameters_AreNamed) {
   expect_named(request("GET", "/v1/kv/k?explain=maybe"), "explain");
   expect_named(request("GET", "/v1/kv/k?wait=1"), "If-None-Match");
   expect_named(request("GET", "/v1/kv/k?wait=1&at=-1", "", "If-None-Match: *\r\n"), "wait");
-  for (const char* query : {"ttl=0", "ttl=999ms", "ttl=365d", "ttl=1&lease=1"})
+  for (const char* query : {"ttl=0", "ttl=999ms", "ttl=3654d", "ttl=1&lease=1"})
     expect_named(request("PUT", std::string("/v1/kv/k?") + query), "ttl");
   expect_named(request("DELETE", "/v1/kv/k?ttl=5"), "ttl");
   for (const char* fence : {"7", "=7", "a=", "a=0", "a=x"})

@@ -97,7 +97,7 @@ TEST(TxnJson, BadInput_NamesItsMember) {
       {R"({"then":[{"put":"a","value":"","value_base64":""}]})", "then[0].value_base64: "},
       {R"({"then":[{"put":"a","value_base64":"A"}]})", "then[0].value_base64: "},
       {R"({"then":[{"put":"a","value":"","ttl":0}]})", "then[0].ttl: "},
-      {R"({"then":[{"put":"a","value":"","ttl":"365d"}]})", "then[0].ttl: "},
+      {R"({"then":[{"put":"a","value":"","ttl":"3654d"}]})", "then[0].ttl: "},
       {R"({"then":[{"put":"a","value":"","ttl":5,"lease":"1"}]})", "then[0]: \"lease\" and"},
       {R"({"then":[{"get":"a","delete":"b"}]})", "then[0].delete: "},
       {R"({"then":[{"get":"a","limit":1}]})", "then[0]: \"limit\" belongs"},

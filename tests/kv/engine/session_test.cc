@@ -194,7 +194,8 @@ TEST_F(SessionTest, Answers_AloneAndInBlocks_OutlastARestartAndASnapshot_UntilTh
   run(open_session(7));
   std::map<std::uint64_t, Revision> first{{61, run(numbered(61)).revision}};
   run(raise_level());
-  for (const std::uint64_t number : {65, 62, 63, 64}) first[number] = run(numbered(number)).revision;
+  for (const std::uint64_t number : {65, 62, 63, 64})
+    first[number] = run(numbered(number)).revision;
 
   raft::SnapshotMeta meta;
   const std::vector<std::string> chunks = chunks_of(*engine_, kGroup, 700, &meta);
@@ -212,6 +213,8 @@ TEST_F(SessionTest, Answers_AloneAndInBlocks_OutlastARestartAndASnapshot_UntilTh
 }
 
 TEST_F(SessionTest, Write_AppliesFromMemory_UnlessItRepeatsOneWhoseAnswerIsOnlyStored) {
+  close();
+  open({});  // With a small write buffer, each change would write the prior log.
   run(open_session(7));
   run(with_session(put("k", "1"), 7, 1));
   run(raise_level());

@@ -27,9 +27,10 @@ std::thread::id loop_thread_of(Store& store) {
 /// Threads that make every kind of call until the store stops. Each callback checks its thread.
 class MixedLoad {
  public:
-  explicit MixedLoad(Store& store) : store_(store), loop_thread_(loop_thread_of(store)) {
+  explicit MixedLoad(Store& store, const std::string& keys = "plain/")
+      : store_(store), loop_thread_(loop_thread_of(store)) {
     watch_ = store.watch({.prefix = "plain/"}, std::bind_front(&MixedLoad::seen, this)).value();
-    for (const char* key : {"plain/1", "plain/2"}) repeat([this, key] { write_plainly(key); });
+    for (const char* key : {"1", "2"}) repeat([this, keys, key] { write_plainly(keys + key); });
     repeat([this] { write_asynchronously(); });
   }
   ~MixedLoad() { stop(); }
@@ -315,8 +316,8 @@ TEST(CallerSyncs, WhereNoCallerCouldSync_TheOptionIsRefused) {
 }
 
 TEST(TurnsOfMembers, CallersAndLogThreadsBorrow_WhileCallbacksStayOnTheLoopsThread) {
-  TestCluster cluster = TestCluster::start(3).value();
-  MixedLoad one(cluster.node(1)), other(cluster.node(2));  // At least one of them follows.
+  TestCluster cluster = TestCluster::start(3, [](Options& o) { o.client.clear(); }).value();
+  MixedLoad one(cluster.node(1)), other(cluster.node(2), "plain/other/");  // One of them follows.
   one.await_progress();
   other.await_progress();
 }
