@@ -63,7 +63,7 @@ TEST(BackupAtLevel3, CarriesEveryTable) {
   ASSERT_TRUE(old.up() && old.at_level());
   const Furnished furnished(old);
   const std::string backup = take_backup(old, 1).value();
-  EXPECT_EQ(backup[kVersionOffset], kTenthLevel);
+  EXPECT_EQ(backup[kVersionOffset], kTwelfthLevel);
 
   Story fresh(Story::options(2, 1));
   restore_alone(fresh, backup);
@@ -112,12 +112,12 @@ TEST(BackupAtLevel3, AHeldLock_StaysTakenForAWholeTtl_AndNoFormerTokenWrites) {
   EXPECT_TRUE(fresh.ask(1, eves).value().granted);
 }
 
-TEST(BackupAtLevel3, OfPlainItems_IsOfLevel10_AndKeepsItsCounts) {
+TEST(BackupAtLevel3, OfPlainItems_IsOfTheClustersLevel_AndKeepsItsCounts) {
   Story old(Story::options(3, 1));
   ASSERT_TRUE(old.up() && old.at_level());
   ASSERT_TRUE(old.ask(1, Txn{.then = {TxnOp::put("a/1", "v"), TxnOp::put("a/2", "v")}}));
   const std::string backup = take_backup(old, 1).value();
-  EXPECT_EQ(backup[kVersionOffset], kTenthLevel);
+  EXPECT_EQ(backup[kVersionOffset], kTwelfthLevel);
 
   Story fresh(4, 1);
   restore_alone(fresh, backup);

@@ -223,8 +223,8 @@ TEST_F(ApplyStageMember, WritesThatMayReadATable_AreAppliedElsewhere) {
   previous.return_previous = true;
   retried.idempotency_key = "once";
   forwarded.session = {.client = 7, .sequence = 1};
-  for (const Command& command : {previous, retried, forwarded})
-    EXPECT_FALSE(is_applied_on_home(command));
+  EXPECT_TRUE(is_applied_on_home(forwarded)) << "it repeats no write, so it reads no answer";
+  for (const Command& command : {previous, retried}) EXPECT_FALSE(is_applied_on_home(command));
   commit_puts(2, 1);
   stage->kick(true);
   EXPECT_EQ(apply.pending(), 1u);

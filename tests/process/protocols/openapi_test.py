@@ -58,7 +58,7 @@ class Served(unittest.TestCase):
             call("PUT", target, b"\xff")
         call("POST", "/v1/txn", TRANSACTION)
         call("POST", "/v1/txn", {"then": [{"claim": "{t}/a", "under": "{t}/held/", "ttl": 60},
-                                          {"list": "{t}/", "reverse": True}]})
+                                          {"list": "{t}/", "limit": 1, "reverse": True}]})
         call("POST", "/v1/txn", {"if": [{"key": "a", "exists": True}],
                                  "then": [{"get": "a", "ttl": None}], "else": None, "fence": None})
         call("PUT", "/v1/history", {"window": "10m", "bytes_max": None})
