@@ -111,8 +111,8 @@ void tell_of_locks(const kv::Restored& restored, bool ended) {
 void tell_of_members() {
   say("restore all members before you start any; if the others already run, start a late member "
       "with no data instead");
-  say("every member must start once, or be removed: until then the cluster may refuse "
-      "keep_ttl");
+  say("every member must start once, or be removed: until then the cluster stays at the "
+      "backup's feature level");
 }
 
 int print_restored(const Context& context, const std::string& dir, const kv::Restored& restored) {

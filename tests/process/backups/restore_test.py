@@ -236,7 +236,7 @@ class Restore(unittest.TestCase):
                 self.assertNotIn("sets nothing", self.restore(new, new.nodes[0], file)[1])
 
     def test_a_majority_says_that_the_last_member_must_start_too(self):
-        with Cluster(1) as old, self.unstarted(3) as new:
+        with Cluster(1, flags=("--feature-level", "11")) as old, self.unstarted(3) as new:
             file = self.back_up(old)
             for node in new.nodes[:2]:
                 said = self.restore(new, node, file)[1]

@@ -358,7 +358,7 @@ class Contract:
         self.refused(404, "lease_not_found", "PUT", f"/v1/kv/@c?lease={lease['id']}", "v")
         for ttl in (0, 11 * 365 * 86400):
             self.refused(400, "bad_request", "POST", "/v1/leases", {"ttl": ttl}, naming="ttl")
-        for ttl in (0, 365 * 86400):
+        for ttl in (0, 3654 * 86400):
             self.refused(400, "bad_request", "PUT", f"/v1/kv/@c?ttl={ttl}", "v", naming="ttl")
         self.assertEqual(self.values(), {"b": "freed"})
 
