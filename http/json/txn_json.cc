@@ -7,7 +7,6 @@
 
 #include "http/routing/params.h"
 #include "http/text/json_reader.h"
-#include "kv/command/codec/txn_codec.h"
 #include "kv/command/requests/description.h"
 
 namespace cairn::http {
@@ -63,6 +62,10 @@ struct OperationExtras {
   bool reverse = false, under = false;
 };
 
+bool has_range(OpKind kind) {
+  return kind == OpKind::kList || kind == OpKind::kClaim;
+}
+
 const char* misplaced(const OperationExtras& has, OpKind kind) {
   const bool put = kind == OpKind::kPut;
   if (has.value != put) return put ? "put needs \"value\"" : "\"value\" belongs to put";
@@ -70,8 +73,8 @@ const char* misplaced(const OperationExtras& has, OpKind kind) {
     return has.by ? "\"by\" belongs to add" : "add needs \"by\"";
   const bool claim = kind == OpKind::kClaim, expires = put || claim || kind == OpKind::kAdd;
   if (has.under != claim) return claim ? "claim needs \"under\"" : "\"under\" belongs to claim";
-  if (has.limit && !kv::returns_items(kind)) return "\"limit\" belongs to list and claim";
-  if ((has.start || has.end) && !kv::returns_items(kind))
+  if (has.limit && !has_range(kind)) return "\"limit\" belongs to list and claim";
+  if ((has.start || has.end) && !has_range(kind))
     return "\"start\" and \"end\" belong to list and claim";
   if (has.reverse && kind != OpKind::kList) return "\"reverse\" belongs to list";
   if (has.prev && !put && kind != OpKind::kRemove) return "\"prev\" belongs to put and delete";
@@ -206,7 +209,7 @@ class TxnReader {
       if (std::exchange(named, true))
         return json_.complain("this is a second operation: give each an object of its own");
       op.kind = *kind;
-      op.key = key(bytes, kv::has_prefix(op));
+      op.key = key(bytes, has_range(op.kind) || op.kind == OpKind::kRemovePrefix);
     });
     if (!named)
       return json_.complain("expected one of put, delete, get, list, add, delete_prefix and claim");
