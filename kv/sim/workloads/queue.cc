@@ -85,6 +85,10 @@ class QueueWorkload final : public Workload {
         expect(span, [txn, &area, span, seen = *result](const Model& model) {
           return check_txn(txn, area, span, seen, model);
         });
+      // A member that stays dead keeps the cluster below the feature level of claims.
+      if (!result && result.error().code == Errc::kUpgradePending &&
+          scene().nodes.size() < plan().nodes)
+        worked(area);
       const bool again = result ? chance(actor.random, 100) : is_trouble(result.error());
       if (!again || txn.idempotency_key.empty() || tries == kTries) return done(span, result);
       pick_node(actor);
