@@ -325,7 +325,7 @@ struct cairn::kv::FieldList<cairn::http::ShownOperation> : FieldListOf<http::Sho
     f.json("created", r.created, only_if(r.kind == Kind::kPut));
     f.json("deleted", r.deleted, only_if(r.kind == Kind::kRemove || r.kind == Kind::kRemovePrefix));
     f.json("item", r.item, only_if(r.kind == Kind::kGet));
-    f.json("items", r.items, only_if(has_range(r.kind)));
+    f.json("items", r.items, only_if(http::has_range(r.kind)));
     f.json("more", r.more, only_if(r.kind == Kind::kList));
     f.json("next", r.next.value_or(""), style::kBytes | only_if(r.next.has_value()));
     f.json("prev", r.item, only_if(x.with_previous));
