@@ -105,7 +105,7 @@ std::optional<std::string> read_folder_options(const Settings& settings,
   else if (const auto ttl = parse_duration(word); ttl && ttl->count() > 0)
     options.leased_ttl = *ttl;
   else
-    return "--leased is skip, permanent, or a ttl from 1s to 30d";
+    return "--leased is skip, permanent, or a ttl from 1s to 10 years";
   return std::nullopt;
 }
 

@@ -15,7 +15,7 @@ namespace cairn::kv {
 namespace {
 
 constexpr std::string_view kChangeMagic = "CAIRNCHG";
-constexpr std::uint32_t kChangeFileVersion = 2;
+constexpr std::uint32_t kChangeFileVersion = 3;
 constexpr std::size_t kChangeBlockBytes = 256u << 10;
 constexpr std::size_t kChangeBlockHeadBytes = 12;
 constexpr Revision kRevisionLimit = Revision{1} << 53;
@@ -159,6 +159,7 @@ std::optional<ChangeHeader> parse_change_file_name(std::string_view name) {
 
 wal::Result<void> ChangeFileWriter::add(const SavedChange& saved) {
   append_saved_change(block_, saved);
+  has_long_ttl_ = has_long_ttl_ || ttl_in_word(saved.change.lease) > kTtlMax;
   return block_.size() < kChangeBlockBytes ? wal::Result<void>() : write_block();
 }
 
@@ -176,9 +177,10 @@ wal::Result<void> ChangeFileWriter::finish(const ChangeHeader& header) {
   wal::Result<void> done = write_block();
   const std::uint32_t flags =
       (header.has_access_control ? 1U : 0U) | (names_history_ && header.catches_up ? 2U : 0U);
+  const std::uint32_t version = !names_history_ ? 1 : has_long_ttl_ ? kChangeFileVersion : 2;
   std::string bytes(kChangeMagic);
-  append_le(bytes, names_history_ ? kChangeFileVersion : 1U, flags, header.cluster, header.after,
-            header.upto, header.date_ms, chain_);
+  append_le(bytes, version, flags, header.cluster, header.after, header.upto, header.date_ms,
+            chain_);
   append_le(bytes, hash64(bytes));
   if (names_history_) {
     std::string more;

@@ -81,7 +81,8 @@ void append_saved_change(std::string& out, const SavedChange& saved);
 class ChangeFileWriter {
  public:
   /// With `names_history`, the file gets version 2 of the format, whose header also identifies its
-  /// timeline. Otherwise it gets version 1.
+  /// timeline. Otherwise it gets version 1. A ttl of more than 30 days takes it from 2 to 3,
+  /// because a reader of version 2 would shorten that ttl.
   explicit ChangeFileWriter(std::unique_ptr<wal::File> file, bool names_history = false)
       : out_(std::move(file)), names_history_(names_history) {}
 
@@ -95,6 +96,7 @@ class ChangeFileWriter {
 
   wal::FileAppender out_;
   bool names_history_;
+  bool has_long_ttl_ = false;
   std::string block_;
   std::uint64_t chain_ = 0;
 };

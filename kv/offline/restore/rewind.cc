@@ -383,10 +383,11 @@ Result<void> fold_changes(const Rewind& job, FoldedChanges& changes) {
 EngineResult<void> rewind_group(const Rewind& job, raft::GroupId group,
                                 const FoldedChanges* changes) {
   // An older backup has each group at the lowest feature level that its own records need. A later
-  // change may have a ttl, which needs kItemTtlLevel, so raise the group to that.
-  if (changes != nullptr)
-    if (auto raised = raise_restored_group(job.engine, group, kItemTtlLevel); !raised)
-      return raised;
+  // change may have a ttl, so raise the group to the level that this needs.
+  if (changes != nullptr) {
+    const FeatureLevel level = job.later->has_long_ttl ? kLongTtlLevel : kItemTtlLevel;
+    if (auto raised = raise_restored_group(job.engine, group, level); !raised) return raised;
+  }
   // A group below this feature level keeps no history. The restore was then accepted only if the
   // group has not changed since the revision to be restored, so there is nothing to undo.
   if (job.engine.level(group) < kCoordinationLevel) return {};

@@ -74,6 +74,7 @@ class HistoryCensus : public BackupVisitor {
 struct LaterChanges {
   Revision after = 0, upto = 0;
   bool has_access_control = false;
+  bool has_long_ttl = false;  // some key may get a ttl of more than 30 days
   /// Passes each change above `after` and up to `upto` to the given function, in order.
   std::function<Result<void>(const std::function<void(const SavedChange&)>&)> read{};
   std::function<void(std::uint64_t bytes)> merged{};  // counts processed bytes, to show progress

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cairn/kv/lease.h"
+#include "kv/command/codec/lifetime_word.h"
 #include "kv/command/codec/limits.h"
 #include "kv/node/replica/time/revision_clock.h"
 #include "kv/offline/backups/backup_histories.h"
@@ -60,12 +61,11 @@ class FolderRestore {
       history_.notes.push_back("the restore ends at a hole, and the folder's files go on to " +
                                dated_revision_text(history_.highest));
     }
-    if (found_.has_long_lease && !options_.leased_ttl && !options_.skip_leased)
-      return Error(Errc::kConfiguration,
-                   "some keys have a lease of more than 30 days: say with --leased what becomes "
-                   "of them");
     options_.at = 0;
-    const LaterChanges changes{base_.revision, reached_, found_.has_access_control,
+    const LaterChanges changes{base_.revision,
+                               reached_,
+                               found_.has_access_control,
+                               found_.has_long_ttl,
                                std::bind_front(&FolderRestore::fold, this),
                                std::bind_front(&FolderRestore::advance, this)};
     return restore_base(chain_.empty() ? nullptr : &changes);
@@ -75,7 +75,7 @@ class FolderRestore {
   /// A summary of the changes that will be applied, which check_chain() collects.
   struct Found {
     std::uint64_t changes = 0, digest = 0;
-    bool has_long_lease = false, has_access_control = false;
+    bool has_long_ttl = false, has_access_control = false;
   };
 
   /// Passes each change between the full backup and `target_`, the revision to be restored, to
@@ -123,7 +123,10 @@ class FolderRestore {
       // matter: two writers may order the changes of one revision differently.
       found_.digest += hash64(bytes);
       ++found_.changes;
-      found_.has_long_lease |= saved.lease_ttl > kTtlMax;
+      const std::uint64_t word = saved.change.lease;
+      found_.has_long_ttl |=
+          (lease_in_word(word) != 0 ? options_.leased_ttl.value_or(saved.lease_ttl)
+                                    : ttl_in_word(word)) > kTtlMax;
       found_.has_access_control |= file.header.has_access_control;
     });
   }
@@ -264,8 +267,8 @@ class FolderRestore {
 Result<Restored> restore_folder(wal::FileSystem& files, const RestoreOptions& options,
                                 const Random64& random, const Progress& progress) {
   if (const auto ttl = options.leased_ttl; ttl && ttl->count() != 0)
-    if (*ttl < kTtlMin || *ttl > kTtlMax)
-      return Error(Errc::kConfiguration, "--leased takes a ttl from 1s to 30d");
+    if (*ttl < kTtlMin || *ttl > kLeaseTtlMax)
+      return Error(Errc::kConfiguration, "--leased takes a ttl from 1s to 10 years");
   auto histories = read_histories(files, options.backup);
   if (!histories) return histories.error();
   // Clients may have seen revisions and fencing tokens of the other timelines too. New revisions

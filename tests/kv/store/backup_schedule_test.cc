@@ -2,6 +2,7 @@
 #include "cairn/kv/backup_schedule.h"
 
 #include <condition_variable>
+#include <filesystem>
 #include <fstream>
 #include <mutex>
 #include <stdexcept>
@@ -131,7 +132,10 @@ TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksStayTakenUnlessEnded
       put_shipped("later", {.lease = store().grant_lease(seconds{900}).value().id});
   put_shipped("long", {.lease = store().grant_lease(std::chrono::days{40}).value().id});
 
-  EXPECT_EQ(restore_as("refused").error().code, Errc::kConfiguration);
+  restore_as("newest").value();
+  EXPECT_GT(item("long").ttl, std::chrono::days{39});
+  restore_as("longer", {.leased_ttl = std::chrono::days{400}}).value();
+  EXPECT_GT(item("later").ttl, std::chrono::days{399});
   EXPECT_EQ(restore_as("middle", {.at = middle}).value().losses.of_later_leases, 1u);
   EXPECT_EQ(item("known").lease, known);
   EXPECT_GT(item("later").ttl, seconds{800});
@@ -140,6 +144,31 @@ TEST_F(BackupScheduleTest, KeysOfALaterLeaseGetATtl_AndLocksStayTakenUnlessEnded
   EXPECT_TRUE(store().lock("job", {.wait = seconds{0}}));
   EXPECT_EQ(item("long").ttl.count(), 0);
   EXPECT_EQ(restore_as("skipped", {.skip_leased = true}).value().items, 1u);
+}
+
+TEST_F(BackupScheduleTest, ClaimAndLongTtl_AreRestored_AndOnlyTheLatterNeedsVersion3) {
+  open_with_log();
+  put("{q}/jobs/a", "1");
+  put("{q}/jobs/b", "2");
+  start();
+  const Txn take{.then = {TxnOp::claim("{q}/jobs/", "{q}/claims/", {.ttl = seconds{600}})}};
+  const Revision receipt = store().txn(take).value().revision;
+  put_shipped("short", {.ttl = std::chrono::days{30}});
+  const auto newest_version = [this] {
+    char newest = 0;
+    for (const auto& file : std::filesystem::directory_iterator(directory("b")))
+      if (parse_change_file_name(file.path().filename().string()))
+        newest = std::max(newest, static_cast<char>(std::ifstream(file.path()).seekg(8).get()));
+    return newest;
+  };
+  EXPECT_EQ(newest_version(), 2);
+  put_shipped("long", {.ttl = std::chrono::days{90}});
+  EXPECT_EQ(newest_version(), 3);
+
+  restore_as("newest").value();
+  EXPECT_GT(item("long").ttl, std::chrono::days{89});
+  EXPECT_EQ(item("{q}/claims/a").create_revision, receipt);
+  EXPECT_EQ(store().txn(take).value().results[0].items.at(0).key, "{q}/jobs/b");
 }
 
 TEST_F(BackupScheduleTest, ShipHangsAndThrows_WritesGoOn_AndTheFilesStayWithinTheirBound) {
