@@ -62,19 +62,23 @@ asio::awaitable<void> do_job(KeyValue& kv, const Item& item, Revision receipt) {
                  .then = {TxnOp::add("billed/" + job.customer, job.cents), TxnOp::remove(item.key),
                           TxnOp::remove(claim)}};
   const TxnResult booked = (co_await async_txn(kv, book, use_awaitable)).value();
-  if (booked.succeeded)
+  if (booked.succeeded) {
     std::cout << job.customer << " owes " << booked.results[0].number << std::endl;
+  } else {  // The job may have been rewritten, and must not stay claimed.
+    const Txn release{.conditions = {is_ours}, .then = {TxnOp::remove(claim)}};
+    (co_await async_txn(kv, release, use_awaitable)).value();
+  }
 }
 
 /// Does one job after another. After a stop it finishes the job that it has begun.
 asio::awaitable<void> work(KeyValue& kv, LeaseId lease, const std::stop_token& stop) {
-  const Txn claim{.then = {TxnOp::claim(kJobs, kClaims, {.lease = lease})}};
+  Txn claim{.then = {TxnOp::claim(kJobs, kClaims, {.lease = lease})}};
   while (!stop.stop_requested()) {
     const TxnResult claimed = (co_await async_txn(kv, claim, use_awaitable)).value();
-    if (const auto& jobs = claimed.results[0].items; !jobs.empty()) {
-      co_await do_job(kv, jobs[0], claimed.revision);
-      continue;
-    }
+    const TxnOpResult& found = claimed.results[0];
+    claim.then[0].start = found.next.value_or("");  // It is set behind very many claimed jobs.
+    if (!found.items.empty()) co_await do_job(kv, found.items[0], claimed.revision);
+    if (!found.items.empty() || found.next) continue;
     // The watch begins at the claim's revision, so that no change falls between the two.
     const WatchOptions queue{.prefix = "{queue}/", .after = claimed.revision};
     Watch changes = (co_await async_watch(kv, queue, use_awaitable)).value();
