@@ -26,7 +26,7 @@ void lower_priority_of_this_thread() noexcept {
 /// From Linux 6.12 on, a thread with a shorter time slice may preempt others when it wakes. Older
 /// kernels ignore the slice, and Debian 12's C library has no wrapper for these calls.
 void hasten_wakeups_of_this_thread() noexcept {
-  constexpr std::uint64_t kSliceNanoseconds = 300'000;
+  constexpr std::uint64_t kSliceNanoseconds = 300'000, kResetOnFork = 1;
   struct {
     std::uint32_t size, policy;
     std::uint64_t flags;
@@ -36,6 +36,9 @@ void hasten_wakeups_of_this_thread() noexcept {
   } wanted{};
   if (::syscall(SYS_sched_getattr, 0, &wanted, sizeof wanted, 0) != 0) return;
   wanted.runtime = kSliceNanoseconds;
+  // Threads that this one starts must not inherit the slice. The flag would also take a raised
+  // priority from them.
+  if (wanted.nice >= 0) wanted.flags |= kResetOnFork;
   if (wanted.policy == SCHED_OTHER) (void)::syscall(SYS_sched_setattr, 0, &wanted, 0);
 }
 
