@@ -1,7 +1,6 @@
 // Clients of a cluster whose wall clocks are wrong by up to a year. The short retention windows
 // must last as configured, in true time. A read by time must be right or refused. A minority of
 // wrong clocks, or a brief jump, must change neither revisions nor the backup schedule.
-#include "kv/node/hosting/runtime/lease_pace.h"
 #include "kv/node/service/settings/backup_ledger.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/workload.h"
@@ -63,12 +62,9 @@ class ClockWorkload final : public Workload {
       end = std::min<raft::Index>(end, log->second.size());
     return first.commit_at_begin != 0 && term(first.commit_at_begin) == term(end);
   }
-  /// Says whether a window that began with `first` must still last at the end of `last`. A store
-  /// that counts its closed time believes the date at which it is opened, even a wrong one.
+  /// Says whether a window that began with `first` must still last at the end of `last`.
   [[nodiscard]] bool must_last(Time length, const Span& first, const Span& last) const {
-    const bool may_have_aged = counts_closed_time(scene().world.options_of(last.node)) &&
-                               !plan().dates_hold() && !has_one_term(first, last);
-    return last.end - first.begin < length && !may_have_aged;
+    return last.end - first.begin < length && !may_have_aged(first.begin, last.end);
   }
   CallPtr<PutResult> send(const Actor& actor, const Keyed& write) {
     return world().put(actor.at, write.key, write.value,

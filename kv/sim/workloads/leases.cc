@@ -118,11 +118,12 @@ class LeaseWorkload final : public Workload {
     if (!refused_with(result, Errc::kLeaseNotFound)) return;
     reached("ttl-lease-not-found");
     if (!life->known_gone) life->known_gone = span;
-    expect(span, [life, span](const Model&) { return check_not_early(*life, span.end); });
+    expect(span, [this, life, span](const Model&) { return check_not_early(*life, span.end); });
   }
 
-  static std::string check_not_early(const Life& life, Time ended) {
+  [[nodiscard]] std::string check_not_early(const Life& life, Time ended) const {
     if (ended >= life.promised || (life.revoked && *life.revoked <= ended)) return {};
+    if (may_have_aged(life.promised - life.ttl, ended)) return {};
     return "it ended at " + in_ms(ended) + ", and was promised until " + in_ms(life.promised);
   }
 

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "kv/cluster/placement/cluster_record.h"
+#include "kv/node/hosting/runtime/lease_pace.h"
 #include "kv/node/watch/event_log.h"
 #include "kv/sim/workloads/call_scope.h"
 #include "kv/sim/workloads/witness.h"
@@ -260,6 +261,18 @@ Time Workload::delay_by_leaders(raft::GroupId group, Time from, Time until) cons
     }
   }
   return delay;
+}
+
+bool Workload::may_have_aged(Time from, Time until) const {
+  const auto believes_dates = [this](NodeId node) {
+    return counts_closed_time(scene_.world.options_of(node));
+  };
+  const auto is_meanwhile = [&](const auto& takeover) {
+    const std::optional<Time>& opened = takeover.second.applied_at;
+    return opened && from <= *opened && *opened <= until;
+  };
+  return !plan().dates_hold() && std::ranges::any_of(scene_.nodes, believes_dates) &&
+         std::ranges::any_of(scene_.takeovers, is_meanwhile);
 }
 
 bool Workload::events_may_be_gone(std::optional<raft::GroupId> group, Revision position) const {

@@ -158,6 +158,10 @@ class Workload {
   /// group's changes of leader up to `until`.
   [[nodiscard]] Time latest_end(raft::GroupId group, Time from, Time ttl, Time until) const;
 
+  /// Says whether a lone store was opened in that time under dates that may be wrong. It counts the
+  /// time for which it was closed by the date, and so may end a ttl or a window early.
+  [[nodiscard]] bool may_have_aged(Time from, Time until) const;
+
   /// Says whether events after `position` may be missing: the nodes keep few events, a replica of
   /// `group` (of any group, if nullopt) has installed a snapshot that covers `position`, or a disk
   /// has had a fault.
