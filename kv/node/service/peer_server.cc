@@ -80,16 +80,34 @@ bool can_read(const Services& parts, raft::GroupId group) {
   return parts.replicas.find(group) != nullptr && parts.life.serves_reads();
 }
 
-void serve_write(Services& parts, const PeerRequest& asked) {
-  const auto write = decode_write_request(asked.body);
-  // A command is decoded in full before it may enter a log that every replica must apply (hazard
-  // Z3).
-  const auto command = write ? decode_command(write->command)
-                             : boost::system::result<Command>(CommandError::kMalformed);
-  if (!command)
+Micros deadline_after(Micros now, std::uint32_t ms) {
+  return now + std::min<Micros>(std::chrono::milliseconds(ms), kRequestTimeoutMax);
+}
+
+/// `command` is a buffer. The command is decoded in full before it may enter a log that every
+/// replica must apply (hazard Z3).
+void serve_write(Services& parts, const PeerRequest& asked, const WriteRequest& write,
+                 Command& command) {
+  if (!decode_command(write.command, command))
     return asked.reply(Refusal{Error(Errc::kBadRequest, "the forwarded command does not decode")});
-  if (turned_away(parts, asked, {.kind = intent_of(command->kind), .command = &*command})) return;
-  parts.writes.serve_peer(asked.reply.peer, asked.reply.id, *write, *command, asked.deadline);
+  if (turned_away(parts, asked, {.kind = intent_of(command.kind), .command = &command})) return;
+  parts.writes.serve_peer(asked.reply.peer, asked.reply.id, write, command, asked.deadline);
+}
+
+bool serve_writes(Services& parts, PeerRequest asked) {
+  Command command;
+  if (asked.kind == RequestKind::kWrite) {
+    serve_write(parts, asked, decode_write_request(asked.body).value_or(WriteRequest()), command);
+    return true;
+  }
+  auto joined = decode_joined_writes(asked.body);
+  if (!joined) return false;
+  for (JoinedWrite& part : joined->parts) {
+    asked.reply.id = part.id;
+    asked.deadline = deadline_after(asked.reply.arrived, part.deadline_ms);
+    serve_write(parts, asked, {part.group, std::move(part.bytes), joined->newest, true}, command);
+  }
+  return true;
 }
 
 void serve_record(Services& parts, const PeerRequest& asked) {
@@ -293,8 +311,8 @@ bool serve_watched_ranges(Services& parts, const PeerRequest& asked) {
 bool serve_by_kind(Services& parts, const PeerRequest& asked) {
   switch (asked.kind) {
     case RequestKind::kWrite:
-      serve_write(parts, asked);
-      return true;
+    case RequestKind::kJoinedWrites:
+      return serve_writes(parts, asked);
     case RequestKind::kRecord:
       serve_record(parts, asked);
       return true;
@@ -352,8 +370,6 @@ bool serve_by_kind(Services& parts, const PeerRequest& asked) {
 
 void serve_peer_request(Services& parts, NodeNumber from, net::Channel channel,
                         const net::Request& request) {
-  const Micros timeout =
-      std::min<Micros>(std::chrono::milliseconds(request.deadline_ms), kRequestTimeoutMax);
   const Micros now = parts.runtime.now();
   const ReplyTo reply{&parts.links,
                       from,
@@ -363,8 +379,8 @@ void serve_peer_request(Services& parts, NodeNumber from, net::Channel channel,
                       now,
                       &parts.access.copy,
                       &parts.runtime.cluster_clock()};
-  const PeerRequest asked{static_cast<RequestKind>(request.kind), request.body, now + timeout,
-                          reply};
+  const PeerRequest asked{static_cast<RequestKind>(request.kind), request.body,
+                          deadline_after(now, request.deadline_ms), reply};
   if (!serve_by_kind(parts, asked)) reply(not_leading(raft::kNobody));
 }
 

@@ -103,6 +103,30 @@ TEST_F(Parts, WritesAndQueriesWorkOnFollowers) {
   EXPECT_EQ(read.result->item.value_or(Item{}).value, "forwarded");
 }
 
+TEST_F(Parts, AFollowersWritesOfOneTurnTravelTogether_AndEachHasItsOwnOutcome) {
+  put(2, "opens the session");
+  pass();
+  node(1).gate.set_rule([](const Intent& what, Caller) -> std::optional<Error> {
+    if (what.command == nullptr || what.command->operations[0].key != "7") return std::nullopt;
+    return Error(Errc::kForbidden);
+  });
+  const std::uint64_t frames = node(2).links.metrics().frames_sent;
+  std::vector<test::Told<Answer>> told(40);
+  for (std::size_t i = 0; i < told.size(); ++i) {
+    WriteOptions options{.if_absent = true};
+    Command command = put_command(i == 9 ? "key" : std::to_string(i), "v", options);
+    node(2).writes.submit(kData, std::move(command), soon(), told[i].callback());
+  }
+  pass();
+  EXPECT_LT(node(2).links.metrics().frames_sent - frames, 10u);
+  EXPECT_EQ(told[7].result.error().code, Errc::kForbidden);
+  EXPECT_EQ(told[9].result.value().error, Errc::kRevisionMismatch);
+  for (std::size_t i = 11; i < told.size(); ++i) {
+    EXPECT_EQ(told[i].times, 1);
+    EXPECT_GT(told[i].result.value().revision, told[i - 1].result.value().revision);
+  }
+}
+
 TEST_F(Parts, UpkeepCutsTheLogOnDiskOnlyBehindAFlush) {
   for (int i = 0; i < 20; ++i) put(1, "v");
   pass();

@@ -160,6 +160,8 @@ void decode_all(std::string_view text) {
   (void)decode_read_request(text);
   (void)decode_scan_request(text);
   (void)decode_list_name(text);
+  (void)decode_joined_writes(text);
+  (void)decode_joined_answers(text);
   PhaseSpans spans;
   (void)decode_reply(text, &spans);
 }
@@ -173,6 +175,8 @@ std::vector<std::string> samples() {
   PhaseSpans spans;
   spans.add({.kind = PhaseSpan::Kind::kRead});
   return {encode_write_request(1, "command"),
+          encode_joined(std::vector<JoinedWrite>(2, {1, 2, 3, "command"}), 4),
+          encode_joined(std::vector<JoinedAnswer>(2, {1, "answer", spans}), 4),
           encode_request(ReadRequest{1, "key", {false, 1}}),
           encode_request(ScanRequest{}),
           encode_reply(RpcReply(page), &spans),
@@ -202,6 +206,27 @@ TEST(Rpc, Mutated_Anywhere_IsRefusedOrHarmless) {
       decode_all(text);
     }
   }
+}
+
+TEST(Rpc, Joined_EachPartComesBack_UpToTheirLimit) {
+  PhaseSpans spans;
+  spans.add({.kind = PhaseSpan::Kind::kApply});
+  const std::vector<JoinedAnswer> answers{{7, "", {}}, {9, bytes(), spans}};
+  const auto answered = decode_joined_answers(encode_joined(answers, 44)).value();
+  EXPECT_EQ(answered.newest, 44u);
+  EXPECT_TRUE(answered.parts.at(0).spans.all().empty());
+  EXPECT_EQ(answered.parts.at(1).id, 9u);
+  EXPECT_EQ(answered.parts[1].bytes, bytes());
+  EXPECT_EQ(answered.parts[1].spans.all().size(), 1u);
+
+  std::vector<JoinedWrite> writes(kJoinedPartsMax);
+  writes.back() = {5, 600, 3, bytes()};
+  const auto asked = decode_joined_writes(encode_joined(writes, 55)).value();
+  const auto& [id, deadline_ms, group, command] = asked.parts.at(kJoinedPartsMax - 1);
+  EXPECT_EQ(std::tuple(asked.newest, id, deadline_ms, group, command),
+            std::tuple(55u, 5u, 600u, 3u, bytes()));
+  writes.emplace_back();
+  EXPECT_FALSE(decode_joined_writes(encode_joined(writes, 55)));
 }
 
 TEST(Rpc, Failure_CodeOutOfRange_IsRefused) {

@@ -7,11 +7,14 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "kv/cluster/placement/cluster_record.h"
 #include "kv/node/hosting/peers/beats.h"
+#include "kv/node/hosting/peers/joiner.h"
 #include "kv/node/hosting/peers/peer_links.h"
 #include "kv/node/hosting/runtime/node_runtime.h"
 #include "kv/node/hosting/runtime/ticker.h"
@@ -32,6 +35,10 @@ class PeerRequests final : public PeerCalls {
 
   bool try_request(NodeNumber to, net::Channel channel, RequestKind kind, std::string body,
                    Micros deadline, Replied done) override;
+  /// Is try_request() for a write that leaves together with the others of this turn. If they cannot
+  /// be sent then, each is refused with kNoLeader. The peer must have kJoinedWritesLevel.
+  bool try_joined_write(NodeNumber to, raft::GroupId group, std::string command, Micros deadline,
+                        Replied done);
   bool send_bulk(raft::NodeId member, const net::PeerMessage& message) override {
     return links_.send_bulk(member, message);
   }
@@ -64,9 +71,14 @@ class PeerRequests final : public PeerCalls {
     Micros sent{0};
     bool ends_in_silence = false;
   };
+  void await_reply(Open&& open);
+  void send_joined(NodeNumber to, std::span<const JoinedWrite> writes);
+  void on_joined_answers(NodeNumber from, std::string_view body);
+  /// Takes the request out, unless it has ended or went to another peer.
+  [[nodiscard]] std::optional<Open> take(NodeNumber peer, std::uint64_t id);
   /// Calls the request's callback with its timing spans in the trace context. `there` has the
   /// peer's own spans, or is null without a reply.
-  void end(const Open& open, std::optional<RpcReply> reply, const PhaseSpans* there);
+  void end(const Open& open, std::optional<RpcReply>&& reply, const PhaseSpans* there);
   /// Ends the requests that `is_over` selects. Their callbacks run only after all are collected,
   /// because they may send new requests.
   void end_if(const std::function<bool(const Open&)>& is_over);
@@ -78,6 +90,7 @@ class PeerRequests final : public PeerCalls {
 
   std::map<std::uint64_t, Open> open_;  // by id
   std::uint64_t last_request_ = 0;
+  Joiner<JoinedWrite> writes_{runtime_, std::bind_front(&PeerRequests::send_joined, this)};
   std::function<void(NodeNumber, std::uint64_t)> heard_;
 };
 

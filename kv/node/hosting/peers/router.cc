@@ -67,25 +67,32 @@ void Router::name_local_cause(Error& error) const {
 bool Router::send_write(NodeNumber to, raft::GroupId group, const std::string& command,
                         Micros deadline, Written done) {
   if (to == membership_.self()) return propose_here(group, command, deadline, std::move(done));
-  return requests_.try_request(
-      to, net::Channel::kControl, RequestKind::kWrite,
-      encode_write_request(group, command, requests_.newest_revision()), deadline,
-      [this, group, to, done = std::move(done)](std::optional<RpcReply>&& reply) {
-        if (!reply) {
-          done(Error(Errc::kOutcomeUnknown, "the connection to the leader was lost",
-                     Committed::kUnknown),
-               to);
-        } else if (auto* answer = std::get_if<Answer>(&*reply)) {
-          done(std::move(*answer), to);
-        } else if (auto* refusal = std::get_if<Refusal>(&*reply)) {
-          if (refusal->error.code == Errc::kNoLeader) redirected(group, to, refusal->leader);
-          done(std::move(refusal->error), to);
-        } else {
-          done(Error(Errc::kOutcomeUnknown, "a peer gave an answer of another kind",
-                     Committed::kUnknown),
-               to);
-        }
-      });
+  auto replied = [this, group, to, done = std::move(done)](std::optional<RpcReply>&& reply) {
+    --writes_under_way_;
+    if (!reply) {
+      done(Error(Errc::kOutcomeUnknown, "the connection to the leader was lost",
+                 Committed::kUnknown),
+           to);
+    } else if (auto* answer = std::get_if<Answer>(&*reply)) {
+      done(std::move(*answer), to);
+    } else if (auto* refusal = std::get_if<Refusal>(&*reply)) {
+      if (refusal->error.code == Errc::kNoLeader) redirected(group, to, refusal->leader);
+      done(std::move(refusal->error), to);
+    } else {
+      done(Error(Errc::kOutcomeUnknown, "a peer gave an answer of another kind",
+                 Committed::kUnknown),
+           to);
+    }
+  };
+  // A lone write leaves at once, because waiting for the turn's end would cost it another task.
+  const bool is_sent =
+      writes_under_way_ > 0 && levels_.reached() >= kJoinedWritesLevel
+          ? requests_.try_joined_write(to, group, command, deadline, std::move(replied))
+          : requests_.try_request(to, net::Channel::kControl, RequestKind::kWrite,
+                                  encode_write_request(group, command, requests_.newest_revision()),
+                                  deadline, std::move(replied));
+  if (is_sent) ++writes_under_way_;
+  return is_sent;
 }
 
 bool Router::propose_here(raft::GroupId group, const std::string& command, Micros deadline,

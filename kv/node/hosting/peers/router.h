@@ -1,6 +1,7 @@
 // Chooses the node that gets a group's requests, and sends single write attempts to it.
 #pragma once
 
+#include <cstddef>
 #include <string>
 
 #include "kv/cluster/membership.h"
@@ -49,6 +50,7 @@ class Router final : public Leaders {
   const PeerLinks& links_;
   PeerRequests& requests_;
   FeatureLevels& levels_;
+  std::size_t writes_under_way_ = 0;  // to peers
   bool outrun_ = false, stalled_ = false;
 };
 

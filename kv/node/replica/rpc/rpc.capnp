@@ -11,6 +11,19 @@ struct WriteRequest {
   # The leader stamps the command above this revision.
 }
 
+struct JoinedWrites {
+  writes @0 :List(Write);
+  newestRevision @1 :UInt64;
+
+  struct Write {
+    id @0 :UInt64;
+    # With its deadline, it stands for a request of its own.
+    deadlineMs @1 :UInt32;
+    group @2 :UInt32;
+    command @3 :Data;
+  }
+}
+
 struct ReadRequest {
   group @0 :UInt32;
   key @1 :Data;
@@ -125,4 +138,16 @@ struct Reply {
   # Of a page or a relayed answer: the epoch of the group's last handover.
   newestRevision @23 :UInt64;
   # At least every revision in this reply; 0 if the node does not say.
+}
+
+struct JoinedAnswers {
+  answers @0 :List(Answer);
+  newestRevision @1 :UInt64;
+
+  struct Answer {
+    id @0 :UInt64;
+    answer @1 :Data;
+    laps @2 :List(Lap);
+    lapsGroup @3 :UInt32;
+  }
 }

@@ -133,7 +133,8 @@ Served read_served(wire::Reply::Reader from) {
   return to;
 }
 
-void write_spans(const PhaseSpans& from, wire::Reply::Builder to) {
+template <class Builder>  // of a reply or a joined answer
+void write_spans(const PhaseSpans& from, Builder to) {
   to.setLapsGroup(from.group);
   auto spans = to.initLaps(static_cast<unsigned>(from.all().size()));
   for (unsigned i = 0; i < spans.size(); ++i) {
@@ -147,7 +148,8 @@ void write_spans(const PhaseSpans& from, wire::Reply::Builder to) {
 }
 
 /// Leaves out the spans that only a later release knows, and those of impossible length.
-void read_spans(wire::Reply::Reader from, PhaseSpans& to) {
+template <class Reader>
+void read_spans(Reader from, PhaseSpans& to) {
   constexpr std::chrono::microseconds kLongest = std::chrono::hours{48};
   to.group = from.getLapsGroup();
   for (const auto span : from.getLaps()) {
@@ -159,6 +161,14 @@ void read_spans(wire::Reply::Reader from, PhaseSpans& to) {
             static_cast<ReadPath>(span.getPath()), span.getNode(),
             std::chrono::microseconds(static_cast<std::int64_t>(span.getMicros()))});
   }
+}
+
+template <class Part>
+std::optional<Joined<Part>> read_joined(auto list, Revision newest, auto read_part) {
+  if (list.size() > kJoinedPartsMax) return std::nullopt;
+  Joined<Part> joined{std::vector<Part>(list.size()), newest};
+  for (unsigned i = 0; i < list.size(); ++i) read_part(list[i], joined.parts[i]);
+  return joined;
 }
 
 struct ReplyWriter {
@@ -281,6 +291,65 @@ std::string encode_write_request(raft::GroupId group, std::string_view command, 
   to.setCommand(data_of(command));
   to.setAfter(after);
   return message.take();
+}
+
+std::string encode_joined(std::span<const JoinedWrite> writes, Revision newest) {
+  std::size_t words = 2 + capnp::sizeInWords<wire::JoinedWrites>();
+  for (const JoinedWrite& write : writes)
+    words += capnp::sizeInWords<wire::JoinedWrites::Write>() + wire::blob_words(write.bytes.size());
+  wire::OneSegmentBuilder message(words);
+  auto root = message.initRoot<wire::JoinedWrites>();
+  root.setNewestRevision(newest);
+  auto list = root.initWrites(static_cast<unsigned>(writes.size()));
+  for (unsigned i = 0; i < writes.size(); ++i) {
+    auto to = list[i];
+    to.setId(writes[i].id);
+    to.setDeadlineMs(writes[i].deadline_ms);
+    to.setGroup(writes[i].group);
+    to.setCommand(data_of(writes[i].bytes));
+  }
+  return message.take();
+}
+
+std::string encode_joined(std::span<const JoinedAnswer> answers, Revision newest) {
+  std::size_t words = 2 + capnp::sizeInWords<wire::JoinedAnswers>();
+  for (const JoinedAnswer& answer : answers)
+    words += capnp::sizeInWords<wire::JoinedAnswers::Answer>() +
+             wire::blob_words(answer.bytes.size()) + 1 +
+             answer.spans.all().size() * capnp::sizeInWords<wire::Lap>();
+  wire::OneSegmentBuilder message(words);
+  auto root = message.initRoot<wire::JoinedAnswers>();
+  root.setNewestRevision(newest);
+  auto list = root.initAnswers(static_cast<unsigned>(answers.size()));
+  for (unsigned i = 0; i < answers.size(); ++i) {
+    auto to = list[i];
+    to.setId(answers[i].id);
+    to.setAnswer(data_of(answers[i].bytes));
+    write_spans(answers[i].spans, to);
+  }
+  return message.take();
+}
+
+std::optional<Joined<JoinedWrite>> decode_joined_writes(std::string_view bytes) {
+  return with_message(bytes, [](capnp::MessageReader& message) {
+    const auto root = message.getRoot<wire::JoinedWrites>();
+    return read_joined<JoinedWrite>(
+        root.getWrites(), root.getNewestRevision(), [](auto from, JoinedWrite& to) {
+          to = {from.getId(), from.getDeadlineMs(), from.getGroup(), string_of(from.getCommand())};
+        });
+  });
+}
+
+std::optional<Joined<JoinedAnswer>> decode_joined_answers(std::string_view bytes) {
+  return with_message(bytes, [](capnp::MessageReader& message) {
+    const auto root = message.getRoot<wire::JoinedAnswers>();
+    return read_joined<JoinedAnswer>(root.getAnswers(), root.getNewestRevision(),
+                                     [](auto from, JoinedAnswer& to) {
+                                       to.id = from.getId();
+                                       to.bytes = string_of(from.getAnswer());
+                                       read_spans(from, to.spans);
+                                     });
+  });
 }
 
 std::string encode_request(const ReadRequest& request) {

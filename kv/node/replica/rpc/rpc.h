@@ -3,12 +3,15 @@
 // input.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "cairn/kv/error.h"
 #include "cairn/kv/item.h"
@@ -56,12 +59,41 @@ enum class RequestKind : std::uint16_t {
   // From feature level 8 on.
   kWatchedRanges = 56,  // a group and a list of KeyRange -> nothing: kv/node/watch/watches.h
   kPositions = 60,  // PositionReports -> nothing: kv/node/hosting/replication/member_positions.h
+  // From kJoinedWritesLevel on.
+  kJoinedWrites = 61,  // a list of JoinedWrite -> a reply to each of them
 };
+
+inline constexpr FeatureLevel kJoinedWritesLevel = kTwelfthLevel;
+/// No request has this id. A reply that bears it has a list of JoinedAnswer.
+inline constexpr std::uint64_t kJoinedAnswersId = 0;
 
 struct WriteRequest {
   raft::GroupId group = 0;
   std::string command;
-  Revision after = 0;  // The write gets a revision above this one.
+  Revision after = 0;      // The write gets a revision above this one.
+  bool is_joined = false;  // It came in kJoinedWrites, so its answer may be joined too.
+};
+
+/// One of several writes that travel together. Each is a request of its own.
+struct JoinedWrite {
+  std::uint64_t id = 0;
+  std::uint32_t deadline_ms = 0;
+  raft::GroupId group = 0;
+  std::string bytes;  // the command
+};
+
+struct JoinedAnswer {
+  std::uint64_t id = 0;
+  std::string bytes;  // the Answer
+  PhaseSpans spans{};
+};
+
+inline constexpr std::size_t kJoinedPartsMax = 256;
+
+template <class Part>
+struct Joined {
+  std::vector<Part> parts;
+  Revision newest = 0;  // that the sender knows
 };
 
 struct ReadRequest {
@@ -141,6 +173,11 @@ using RpcReply = std::variant<Refusal, Answer, ReadResult, PageReply, BackupChun
 [[nodiscard]] std::optional<ScanRequest> decode_scan_request(std::string_view bytes);
 [[nodiscard]] std::optional<BackupRequest> decode_backup_request(std::string_view bytes);
 [[nodiscard]] std::optional<std::uint64_t> decode_list_name(std::string_view bytes);
+
+[[nodiscard]] std::string encode_joined(std::span<const JoinedWrite> writes, Revision newest);
+[[nodiscard]] std::string encode_joined(std::span<const JoinedAnswer> answers, Revision newest);
+[[nodiscard]] std::optional<Joined<JoinedWrite>> decode_joined_writes(std::string_view bytes);
+[[nodiscard]] std::optional<Joined<JoinedAnswer>> decode_joined_answers(std::string_view bytes);
 
 /// A reply may carry the spans that its request took on the answering node. A read whose peer does
 /// not say how it was served counts as local and of unknown age.

@@ -196,18 +196,20 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
     return reply(from, id, *refused ? RpcReply(**refused) : Refusal{refused->error(), 0});
   r->propose(
       write.command, deadline,
-      [this, from, id, group = write.group, arrived = runtime_.now(),
+      [this, from, id, group = write.group, is_joined = write.is_joined, arrived = runtime_.now(),
        ticket = turns_.proposing(command, from)](ProposeResult&& result) {
         pacer_.answered();
         if (ticket) turns_.ended(*ticket, result);
+        const PhaseSpans spans = runtime_.trace().since(arrived);
         RpcReply answer{Refusal{}};
         switch (result.kind) {
           case ProposeResult::Kind::kAnswer:
-            answer = std::move(result.answer);
             // Send the commit index now to a node that serves etcd, which must apply before it
             // answers. Others can wait for the next append or heartbeat, saving a message each way.
             if (Replica* const leader = links_.serves_etcd(from) ? replicas_.find(group) : nullptr)
               leader->announce_commit(from);
+            if (is_joined) return answers_.add(from, {id, encode_answer(result.answer), spans});
+            answer = std::move(result.answer);
             break;
           case ProposeResult::Kind::kNotProposed:
             answer = not_leading(result.leader == membership_.member() ? raft::kNobody
@@ -220,7 +222,6 @@ void Writes::propose_for_peer(NodeNumber from, std::uint64_t id, const WriteRequ
             answer = Refusal{Error(Errc::kOutcomeUnknown, {}, Committed::kUnknown), 0};
             break;
         }
-        const PhaseSpans spans = runtime_.trace().since(arrived);
         reply(from, id, answer, &spans);
       });
 }
@@ -297,6 +298,12 @@ void Writes::reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
                    const PhaseSpans* spans) {
   std::string body = encode_reply(answer, spans, 0, runtime_.cluster_clock().newest_revision());
   links_.send(to, net::Channel::kControl, net::PeerMessage(net::Reply{id, std::move(body)}));
+}
+
+void Writes::reply_joined(NodeNumber to, std::span<const JoinedAnswer> answers) {
+  std::string body = encode_joined(answers, runtime_.cluster_clock().newest_revision());
+  links_.send(to, net::Channel::kControl,
+              net::PeerMessage(net::Reply{kJoinedAnswersId, std::move(body)}));
 }
 
 }  // namespace cairn::kv

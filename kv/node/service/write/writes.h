@@ -4,11 +4,13 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 
 #include "kv/cluster/membership.h"
 #include "kv/command/codec/command.h"
 #include "kv/node/hosting/disk/node_storage.h"
 #include "kv/node/hosting/peers/feature_levels.h"
+#include "kv/node/hosting/peers/joiner.h"
 #include "kv/node/hosting/peers/peer_links.h"
 #include "kv/node/hosting/peers/replica_set.h"
 #include "kv/node/hosting/peers/router.h"
@@ -124,6 +126,7 @@ class Writes {
              const Callback<Answer>& done);
   void reply(NodeNumber to, std::uint64_t id, const RpcReply& answer,
              const PhaseSpans* spans = nullptr);
+  void reply_joined(NodeNumber to, std::span<const JoinedAnswer> answers);
 
   const Lifecycle& life_;
   NodeRuntime& runtime_;
@@ -141,6 +144,7 @@ class Writes {
   MapWaits& map_waits_;
   RaftDriver& driver_;
 
+  Joiner<JoinedAnswer> answers_{runtime_, std::bind_front(&Writes::reply_joined, this)};
   Refused refused_;
   std::uint64_t failed_ = 0;
 };
