@@ -141,7 +141,7 @@ def check_failures(kvbench):
                           ["--workload", "mixed", "--check", "linearizable", "--verify"],
                           "✗ linearizable in red;✓ nothing lost;") +
             check_failure(kvbench, ["ok"] * 100 + ["forget"], ["--verify"],
-                          "✗ nothing lost in red;"))
+                          "✗ 1 lost or unreadable in red;"))
 
 
 def main():

@@ -387,7 +387,10 @@ function head() {
     const level = "serializable" in run.check ? "serializable" : "linearizable";
     verdict(run.check[level], level);
   }
-  if (run.verify) verdict(run.verify.lost + run.verify.unreadable === 0, "nothing lost");
+  if (run.verify) {
+    const missing = run.verify.lost + run.verify.unreadable;
+    verdict(missing === 0, missing === 0 ? "nothing lost" : `${missing} lost or unreadable`);
+  }
   for (const c of run.slo ?? []) {
     if (!["linearizable", "verified"].includes(c.clause)) verdict(c.met, c.clause);
   }
