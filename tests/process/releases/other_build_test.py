@@ -96,8 +96,9 @@ class Mixed(unittest.TestCase):
 
 
 class Portable(unittest.TestCase):
-    # How it waits for sockets and timers is Asio's choice.
-    LINUX_ONLY = re.compile(r"accept4|signalfd|O_DIRECT\b|\"/proc/self/")
+    # How it waits for sockets and timers is Asio's choice. The dynamic loader reads /proc/self/exe
+    # for a run path that begins with $ORIGIN.
+    LINUX_ONLY = re.compile(r"accept4|signalfd|O_DIRECT\b|\"/proc/self/(?!exe)")
 
     def test_a_cluster_loses_nothing_under_kills(self):
         with cluster_of(OTHER, OTHER, OTHER) as cluster:
