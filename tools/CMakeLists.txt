@@ -53,6 +53,7 @@ cairn_library(server
 target_link_libraries(cairn_server PUBLIC cairn::tools cairn::http cairn::kv
                       PRIVATE cairn::etcd_server cairn::http_text cairn::kv_offline)
 cairn_program(kvd LIBS cairn_heap cairn::server SOURCES kvd/start.cc)
+set_target_properties(kvd PROPERTIES CAIRN_WITHOUT_CLIENT ON)
 
 # The other programs need Linux.
 if(NOT LINUX)
