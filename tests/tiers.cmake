@@ -48,3 +48,8 @@ cairn_second_tier(
 # These get the label "slow". The stages more-embed and foreign leave them to tools/test --full.
 set(cairn_slow_tests embed_linking embed_optimised clients_packages process_clients_threads
   process_filesystems process_hosts process_proxy_threads)
+
+# These are the longest of their stages. They start first, so that no stage ends with one alone.
+set(cairn_long_tests assignments_test clients_python clients_typescript console_test docs_commands
+  embed_examples etcd_import etcd_promises etcd_same_stories kv_sim_test kvbench_capacity_test
+  leveldb_adapter_test process_backup_promises process_faults process_leveldb_adapter)

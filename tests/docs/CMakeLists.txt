@@ -17,8 +17,7 @@ cairn_test(docs_examples_test LIBS cairn::sim LABELS unit simulated SOURCES ${ex
 cairn_python_test(docs_reference reference_test.py LABELS process interfaces TIMEOUT 900)
 cairn_python_test(docs_restore_recipes restore_recipes_test.py LABELS process)
 cairn_python_test(docs_overwriting overwriting_test.py LABELS process)
-cairn_python_test(docs_commands commands_test.py LABELS process interfaces TIMEOUT 900
-                  PROPERTIES COST 60)  # It is long, so it starts first.
+cairn_python_test(docs_commands commands_test.py LABELS process interfaces TIMEOUT 900)
 cairn_python_test(docs_commands_full commands_test.py --full LABELS full TIMEOUT 900)
 cairn_python_test(docs_commands_on_eight commands_test.py --eight LABELS full TIMEOUT 900)
 cairn_python_test(docs_commands_full_on_eight commands_test.py --full --eight LABELS full TIMEOUT 900)

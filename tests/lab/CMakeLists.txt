@@ -1,5 +1,4 @@
-cairn_test(lab_test LIBS cairn::lab SOURCES judge_test.cc mistakes_test.cc world_test.cc
-  PROPERTIES COST 60)  # It is long, so it starts first.
+cairn_test(lab_test LIBS cairn::lab SOURCES judge_test.cc mistakes_test.cc world_test.cc)
 
 # Sanitizers see the same code in lab_test, and would report the crashes that are planted here.
 if(NOT CAIRN_SANITIZE)
