@@ -25,25 +25,28 @@ endforeach()
 install(FILES /usr/share/doc/libxxhash-dev/copyright DESTINATION share/doc/libcairn-dev
         RENAME copyright.xxhash COMPONENT development_copyright EXCLUDE_FROM_ALL OPTIONAL)
 
-# A compiler from outside the distribution needs a newer libstdc++ than the system has, so the
-# programs bring it, also in the build tree. Linked statically, it would clash with the copy that
-# LevelDB loads.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so.6
-                OUTPUT_VARIABLE cairn_runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
-file(REAL_PATH "${cairn_runtime}" cairn_runtime)
-if(EXISTS "${cairn_runtime}" AND NOT cairn_runtime MATCHES "^(/usr)?/lib")
+# A compiler from outside the distribution needs newer runtime libraries than the system has, so the
+# programs bring them, also in the build tree. Linked statically, they would clash with the copies
+# that LevelDB loads.
+foreach(library libstdc++.so.6 libgcc_s.so.1)
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library}
+                  OUTPUT_VARIABLE cairn_runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
+  file(REAL_PATH "${cairn_runtime}" cairn_runtime)
+  if(NOT EXISTS "${cairn_runtime}" OR cairn_runtime MATCHES "^(/usr)?/lib")
+    continue()
+  endif()
   file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/lib/cairn)
-  file(CREATE_LINK ${cairn_runtime} ${PROJECT_BINARY_DIR}/lib/cairn/libstdc++.so.6 SYMBOLIC)
+  file(CREATE_LINK ${cairn_runtime} ${PROJECT_BINARY_DIR}/lib/cairn/${library} SYMBOLIC)
   install(CODE "
     set(folder \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/lib/cairn\")
     file(MAKE_DIRECTORY \"\${folder}\")
-    execute_process(COMMAND \"${CMAKE_STRIP}\" -o \"\${folder}/libstdc++.so.6\" \"${cairn_runtime}\"
+    execute_process(COMMAND \"${CMAKE_STRIP}\" -o \"\${folder}/${library}\" \"${cairn_runtime}\"
                     COMMAND_ERROR_IS_FATAL ANY)" COMPONENT programs)
   install(FILES /usr/share/doc/libstdc++6/copyright DESTINATION share/doc/cairn
-          RENAME copyright.libstdc++ COMPONENT service EXCLUDE_FROM_ALL OPTIONAL)
+          RENAME copyright.gcc COMPONENT service EXCLUDE_FROM_ALL OPTIONAL)
   set_target_properties(kvd kvctl kvbench kvsim PROPERTIES
                         INSTALL_RPATH $ORIGIN/../lib/cairn BUILD_WITH_INSTALL_RPATH ON)
-endif()
+endforeach()
 
 if(CAIRN_ETCD AND NOT CAIRN_HAS_ETCD)
   set(CPACK_PROJECT_CONFIG_FILE ${PROJECT_SOURCE_DIR}/cmake/CairnPackageLacksEtcd.cmake)

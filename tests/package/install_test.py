@@ -105,8 +105,8 @@ class Installed(unittest.TestCase):
 
     def test_Programs_NeedNoCompilersLibraries(self) -> None:
         loaded = self.root.run("env", "LD_TRACE_LOADED_OBJECTS=1", "/usr/bin/kvd")
-        paths = re.findall(r"libstdc\+\+\S* => (\S+)", loaded)
-        self.assertEqual([path.startswith(("/usr/bin/../lib/", "/lib/")) for path in paths], [True])
+        self.assertIn("libstdc++", loaded)
+        self.assertEqual(re.findall(r"=> (?!/usr/bin/\.\./lib/|/lib/)(\S+)", loaded), [])
 
     def test_Purged_DataStay(self) -> None:
         """The last one, since it takes the programs away."""

@@ -13,7 +13,7 @@ fetch_compilers() {
   rm -f "$1"/gxx/lib/gcc/*/*/specs  # It would put this directory on each program's library path.
 }
 
-# install_compilers: makes them the system's defaults, with the libstdc++ that gcc's programs need.
+# install_compilers: makes them the system's defaults, with the libraries that gcc's programs need.
 install_compilers() {
   local top=/opt/compilers libraries name
   fetch_compilers "$top" || return
@@ -23,5 +23,5 @@ install_compilers() {
   done
   ln -sf "$top"/cmake/bin/{cmake,cpack,ctest} /usr/local/bin || return
   libraries=/usr/local/lib/$(uname -m)-linux-gnu
-  mkdir -p "$libraries" && ln -sf "$top/gxx/lib/libstdc++.so.6" "$libraries" && ldconfig
+  mkdir -p "$libraries" && ln -sf "$top"/gxx/lib/{libstdc++.so.6,libgcc_s.so.1} "$libraries" && ldconfig
 }
