@@ -7,6 +7,7 @@ channels:
 dependencies:
   - gcc >=16
   - gxx >=16
+  - binutils
   - cmake >=4.4
   - ninja
   - make

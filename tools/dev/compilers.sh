@@ -8,7 +8,7 @@ fetch_compilers() {
   local wanted
   for wanted in 'gxx>=16' 'cmake>=4.4'; do
     [ -d "$1/${wanted%>*}/conda-meta" ] ||
-      micromamba create -y -q -p "$1/${wanted%>*}" --override-channels -c conda-forge "$wanted" || return
+      micromamba create -y -p "$1/${wanted%>*}" --override-channels -c conda-forge "$wanted" || return
   done
   rm -f "$1"/gxx/lib/gcc/*/*/specs  # It would put this directory on each program's library path.
 }

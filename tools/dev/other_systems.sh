@@ -2,8 +2,6 @@
 # The stages of tools/test --full that build Cairn with other toolchains. Each has a copy of the
 # sources of its own under build/, and goes the way that a newcomer goes.
 
-. tools/dev/compilers.sh
-
 # copy_sources DIRECTORY: files keep their times, so a second run compiles only what has changed.
 copy_sources() {
   mkdir -p "$1" &&
@@ -16,7 +14,7 @@ conda_packages() {
   local prefix=$1
   shift
   [ -d "$prefix/conda-meta" ] ||
-    "$(conda_program)" create -y -q -p "$prefix" --override-channels -c conda-forge "$@"
+    "$(conda_program)" create -y -p "$prefix" --override-channels -c conda-forge "$@"
 }
 
 # Newer compilers find new things to warn of. Only a deprecation is an error, since it will be one.
@@ -54,9 +52,10 @@ newest_clang() {
       --check linearizable --verify --slo linearizable,verified
 }
 
-# The quickstart in a minimal Debian 13, where it has to install everything but gcc and CMake.
-debian_13() {
-  local system=$PWD/build/debian-13
+# quickstart_in_debian VERSION CODENAME SETUP: runs the command SETUP and then the quickstart, in a
+# minimal system that has only been given micromamba.
+quickstart_in_debian() {
+  local system=$PWD/build/debian-$1
   if [ "$(id -u)" -ne 0 ] || ! unshare --mount true; then
     skip "a system of its own needs root and a mount namespace"
     return
@@ -64,12 +63,16 @@ debian_13() {
   have micromamba || { skip "micromamba is not on the PATH"; return; }
   if [ ! -e "$system/.complete" ]; then
     rm -rf "$system"
-    unshare --mount debootstrap --variant=minbase trixie "$system" && touch "$system/.complete" || return
+    unshare --mount debootstrap --variant=minbase "$2" "$system" && touch "$system/.complete" || return
   fi
-  cp /etc/hosts /etc/resolv.conf "$system/etc/" && copy_sources "$system/cairn" &&
-    fetch_compilers "$system/opt/compilers" || return
+  cp --parents /etc/{hosts,resolv.conf,ssl/certs/ca-certificates.crt} "$system" &&
+    cp "$(command -v micromamba)" "$system/usr/local/bin" && copy_sources "$system/cairn" || return
   # shellcheck disable=SC2016
   unshare --mount sh -c 'mount -t proc proc "$1/proc" && mount --rbind /dev "$1/dev" &&
     exec chroot "$1" env -u CAIRN_WERROR -u TMPDIR PATH=/usr/local/bin:/usr/sbin:/usr/bin bash -c "$2"' \
-    sh "$system" 'cd /cairn && . tools/dev/compilers.sh && install_compilers && tools/quickstart --exit'
+    sh "$system" "cd /cairn && $3 && tools/quickstart --exit"
 }
+
+# Without a compiler, the quickstart takes environment.yml. With one, it takes Debian's libraries.
+debian_12() { quickstart_in_debian 12 bookworm true; }
+debian_13() { quickstart_in_debian 13 trixie '. tools/dev/compilers.sh && install_compilers'; }

@@ -31,7 +31,7 @@ packages_of() {
       echo debootstrap dpkg-dev python3-yaml
       ;;
     off-site) echo iproute2 e2fsprogs fscrypt ;;
-    debian-13) echo git debootstrap ;;
+    debian-*) echo git debootstrap ;;
     planted-bugs | stretched-bugs | stress-bugs | toy-request | tsan-build) echo ninja-build ;;
     aarch64) echo ninja-build qemu-user-static ;;
     portable) echo ninja-build strace ;;

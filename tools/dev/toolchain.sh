@@ -38,7 +38,7 @@ make_conda_environment() {
   if [ "$program" = micromamba ]; then create=(create -y); fi
   echo "making an environment from conda-forge in build/conda with $program"
   rm -rf "$conda_prefix"
-  CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true "$program" "${create[@]}" -q -p "$conda_prefix" \
+  CONDA_ALWAYS_YES=true MAMBA_ALWAYS_YES=true "$program" "${create[@]}" -p "$conda_prefix" \
     -f environment.yml && touch "$conda_prefix/.complete"
 }
 

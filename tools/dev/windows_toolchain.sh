@@ -12,7 +12,7 @@ windows_packages=(
 )
 
 windows_conda_create() {
-  "$(conda_program)" create -y -q --override-channels -c conda-forge "$@"
+  "$(conda_program)" create -y --override-channels -c conda-forge "$@"
 }
 
 # Cap'n Proto's generator must have the version of the source that Debian 13 has.
