@@ -10,16 +10,26 @@ arm_packages=(
   libnghttp2-dev libnghttp2-14 libprotozero-dev libgtest-dev libgmock-dev
 )
 
-# Unpacks Debian's packages for arm64, with lists of their own, so that the system stays as it is.
-unpack_arm_packages() (
-  [ ! -e "$arm_root/.complete" ] || exit 0
-  mkdir -p "$arm_root"/{apt/lists/partial,usr/bin} && cd "$arm_root/apt" || exit 1
+# unpack_for_arm DIRECTORY CODENAME PACKAGES...: unpacks those packages of Debian for arm64. apt gets
+# lists of its own, so that the system stays as it is.
+unpack_for_arm() (
+  [ ! -e "$1/.complete" ] || exit 0
+  mkdir -p "$1"/{apt/lists/partial,usr/bin} && cd "$1/apt" || exit 1
+  # shellcheck disable=SC2016  # apt expands it.
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $2 main" >sources.list
   apt=(apt-get -qq -o APT::Architecture=arm64 -o APT::Architectures=arm64 -o Dir::Cache="$PWD"
-    -o Dir::State="$PWD" -o Dir::State::status=/dev/null -o APT::Sandbox::User=root)
-  "${apt[@]}" update && "${apt[@]}" download "${arm_packages[@]}" || exit 1
+    -o Dir::State="$PWD" -o Dir::State::status=/dev/null -o APT::Sandbox::User=root
+    -o Dir::Etc::SourceList="$PWD/sources.list" -o Dir::Etc::SourceParts=/nonexistent)
+  "${apt[@]}" update && "${apt[@]}" download "${@:3}" || exit 1
   for package in *.deb; do dpkg-deb -x "$package" .. || exit 1; done
-  ln -sf /usr/bin/capnp* ../usr/bin && rm ./*.deb && touch ../.complete  # It runs on this machine.
+  rm ./*.deb && touch ../.complete
 )
+
+unpack_arm_packages() {
+  unpack_for_arm "$arm_root" bookworm "${arm_packages[@]}" &&
+    ln -sf /usr/bin/capnp* "$arm_root/usr/bin"  # It runs on this machine.
+}
 
 # configure_for_arm TREE SYSTEM CMAKE-ARGUMENTS...
 configure_for_arm() {
@@ -49,13 +59,16 @@ aarch64() {
   conda_program >/dev/null || { skip "neither micromamba, mamba nor conda is on the PATH"; return; }
   conda_packages "$gcc" 'gxx_impl_linux-aarch64>=15' 'sysroot_linux-aarch64>=2.36' || return
   libraries+=:$(dirname "$("$gcc/bin/$target-g++" -print-file-name=libstdc++.so.6)")
-  local qemu=(qemu-aarch64-static -L "$gcc/$target/sysroot" -E "LD_LIBRARY_PATH=$libraries")
+  # Under QEMU with large pages, the loader of the compiler's glibc crashes. Debian 12's is too old.
+  unpack_for_arm "$PWD/build/arm64-libc" trixie libc6 || return
+  local qemu=(qemu-aarch64-static -L "$PWD/build/arm64-libc/usr" -E "LD_LIBRARY_PATH=$libraries")
   unpack_arm_packages && configure_for_arm aarch64 Linux -DCAIRN_TESTS=ON \
     -DCMAKE_C_COMPILER="$gcc/bin/$target-gcc" -DCMAKE_CXX_COMPILER="$gcc/bin/$target-g++" \
     -DCMAKE_EXE_LINKER_FLAGS="-Wl,-rpath-link,$libraries" \
     -DCMAKE_CROSSCOMPILING_EMULATOR="$(IFS=';' && echo "${qemu[*]}")" || return
+  # The test of a process's memory would count the emulator's too.
   mapfile -t tests < <(comm -12 <(programs_of aarch64) \
-    <(tests_of aarch64 -LE "${other_labels:?}|simulated"))
+    <(tests_of aarch64 -LE "${other_labels:?}|simulated" -E kv_store_memory_test))
   compile aarch64 kvd kvctl kvsim "${tests[@]}" && mkdir -p build/aarch64/emulated || return
   for program in kvd kvctl kvsim; do
     printf '#!/usr/bin/env bash\nexec %s "$@"\n' \
