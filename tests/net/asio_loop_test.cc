@@ -50,19 +50,20 @@ TEST_F(Loop, Task_PostedByATask_RunsAfterItAndNotInside) {
   EXPECT_EQ(told.lines(), (std::vector<std::string>{"outer", "inner"}));
 }
 
+// The order must not depend on how long the task takes between two of its lines.
 TEST_F(Loop, Timers_FireInOrderOfTheirTimes) {
   loop.post([&] {
-    loop.call_after(milliseconds(20), [&] { told.add("late"); });
-    loop.call_after(milliseconds(5), [&] { told.add("early"); });
-    loop.call_after(milliseconds(5), [&] { told.add("early, asked for later"); });
+    loop.call_after(std::chrono::hours(1), [&] { told.add("late"); });
     loop.call_after(milliseconds(0), [&] { told.add("at once"); });
     loop.call_after(milliseconds(-5), [&] { told.add("in the past"); });
+    loop.call_after(milliseconds(5), [&] { told.add("early"); });
+    loop.call_after(milliseconds(5), [&] { told.add("early, asked for later"); });
     told.add("task");
   });
   loop.start();
-  ASSERT_TRUE(told.wait("late"));
+  ASSERT_TRUE(told.wait("early, asked for later"));
   EXPECT_EQ(told.lines(), (std::vector<std::string>{"task", "at once", "in the past", "early",
-                                                    "early, asked for later", "late"}));
+                                                    "early, asked for later"}));
 }
 
 TEST_F(Loop, Timer_WaitsAtLeastItsDelay) {
